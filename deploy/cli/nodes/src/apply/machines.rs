@@ -38,7 +38,7 @@ impl<'a> MachinePlan<'a> {
         nodes.retain(|node| node.host() == stage.host);
         nodes.reverse();
         let files = read_files(dir, &stage.host)?;
-        let package = package.filter(|_| !nodes.is_empty());
+        let package = if nodes.is_empty() { None } else { package };
         let mut state = stage.fill(&files, package, &nodes).await?;
         let mut plans = Vec::new();
         let is_untouched = state.changed_files.is_empty() && state.new_package.is_none();

@@ -81,7 +81,11 @@ impl<'a> NodePlan<'a> {
             ));
         }
         // The package's own file has no cluster ID.
-        let current = state.config.as_ref().filter(|_| configured_id.is_some());
+        let current = if configured_id.is_some() {
+            state.config.as_ref()
+        } else {
+            None
+        };
         let mut action = action(state, current, wanted);
         if let Some(errors) = &state.errors {
             let files = format!("{}s.properties or {file}", node.role.name());
@@ -153,11 +157,13 @@ pub fn objections(plans: &[&NodePlan<'_>], replaced: &[String], voters: usize) -
 /// With another CA's key store, the principals are the operator's own choice.
 fn dropped_principal(current: &Keys, wanted: &Keys, known: &Known<'_>) -> Option<String> {
     let keystore = wanted.get("ssl.keystore.location")?;
+    if !keystore.starts_with("/etc/millrace/tls/") {
+        return None;
+    }
     let dropped = &super_users(current) - &super_users(wanted);
-    let in_use = dropped
+    dropped
         .into_iter()
-        .find(|principal| known.principals.contains(principal));
-    in_use.filter(|_| keystore.starts_with("/etc/millrace/tls/"))
+        .find(|principal| known.principals.contains(principal))
 }
 
 fn action(state: &NodeState, current: Option<&Keys>, wanted: &Keys) -> Action {
