@@ -23,7 +23,7 @@ pub(crate) fn replay_from(
     index_from: Offset,
 ) -> Result<(), LogFault> {
     reload_recent_batches(segments, producers, from)?;
-    let mut recordless = RecordlessTxns::find(segments, producers, from).map_err(ScanError::into_fault)?;
+    let mut recordless = RecordlessTxns::find(segments, producers, from)?;
     let first = segments
         .partition_point(|segment| segment.base <= from)
         .saturating_sub(1);

@@ -12,6 +12,7 @@ use ids::{Offset, ProducerId};
 use wire::batch::BatchHeader;
 
 use super::ProducerStateTable;
+use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanError, Segment};
 
 /// The open transactions of which a replay has found no batch in the log so far.
@@ -27,15 +28,20 @@ impl RecordlessTxns {
         segments: &[Arc<Segment>],
         producers: &ProducerStateTable,
         offset: Offset,
-    ) -> Result<Self, ScanError> {
+    ) -> Result<Self, LogFault> {
         let mut recordless = BTreeSet::new();
         for (first, id) in &producers.ongoing_txns {
             #[cfg(feature = "mutants")]
             if *first < segments[0].base && crate::mutants::finished_transaction_reopens() {
                 continue;
             }
-            if !has_producer_batch(segments, *id, *first..offset)? {
-                recordless.insert(*id);
+            match has_producer_batch(segments, *id, *first..offset) {
+                Ok(false) => {
+                    recordless.insert(*id);
+                }
+                // The damaged batch may be one of the transaction's.
+                Ok(true) | Err(ScanError::Corrupt { .. }) => {}
+                Err(ScanError::Fault(fault)) => return Err(fault),
             }
         }
         Ok(Self {

@@ -58,10 +58,9 @@ impl LogLoader<'_> {
             has_aborts,
             last_gap,
         } = self.scan(start, sizes.log, role, next_base)?;
-        // No later batch confirms the base offset of the last one.
+        // No later batch confirms the base offset of the last one. In a compacted log too, only another replica can.
         let is_last = role == SegmentRole::Active || corruption.is_some();
-        let has_grown = self.options.closed_end.is_some_and(|end| end < self.log_end);
-        if is_last && !last_gap.is_empty() && (has_grown || !self.config.cleanup.compacts()) {
+        if is_last && !last_gap.is_empty() {
             self.gaps.push(Gap::new(last_gap, false));
         }
         if let Some((position, reason)) = &corruption {

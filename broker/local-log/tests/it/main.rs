@@ -4,6 +4,7 @@
 mod append;
 mod compaction;
 mod damage;
+mod damaged_headers;
 mod dir;
 mod duplicates;
 mod empty_logs;
