@@ -11,7 +11,7 @@ use ids::Moment;
 const DELAY: Duration = Duration::from_secs(2);
 /// The delay of a burst, which is less than Linux's default `vm.dirty_expire_centisecs`.
 const BURST_DELAY: Duration = Duration::from_secs(20);
-/// A load is a burst while the waiting chunks exceed their limit divided by this.
+/// A load is a burst while its chunks within `DELAY` exceed the size limit divided by this.
 const BURST_DIVISOR: u64 = 12;
 /// More than one, so that a backlog shrinks, but slowly.
 const RELEASED_PER_CHUNK_MAX: usize = 2;
@@ -47,8 +47,7 @@ impl<T> WritebackDelay<T> {
             size_bytes,
             since: now,
         });
-        let is_burst = self.size_bytes > self.size_bytes_max / BURST_DIVISOR;
-        let delay = if is_burst { BURST_DELAY } else { DELAY };
+        let delay = if self.is_burst(now) { BURST_DELAY } else { DELAY };
         let mut due = Vec::new();
         while let Some(oldest) = self.waiting.pop_front_if(|oldest| {
             let is_old = now.since(oldest.since) >= delay && due.len() < RELEASED_PER_CHUNK_MAX;
@@ -58,6 +57,12 @@ impl<T> WritebackDelay<T> {
             due.push(oldest.chunk);
         }
         due
+    }
+
+    fn is_burst(&self, now: Moment) -> bool {
+        let newest_first = self.waiting.iter().rev();
+        let recent = newest_first.take_while(|waiting| now.since(waiting.since) <= DELAY);
+        recent.map(|waiting| waiting.size_bytes).sum::<u64>() > self.size_bytes_max / BURST_DIVISOR
     }
 }
 
@@ -88,6 +93,16 @@ mod tests {
         };
 
         assert_eq!([300, 400].map(first_write), [Some(2), Some(20)]);
+    }
+
+    /// Regression: the chunks that waited made every later load count as a burst.
+    #[test]
+    fn a_moderate_load_after_a_burst_is_written_soon_again() {
+        let mut delay = WritebackDelay::new(12_000);
+        delay.push(0, 2_000, second(0));
+        let due = (1..=10).map(|at| delay.push(at, 300, second(at)));
+
+        assert_eq!(due.last(), Some(vec![8]));
     }
 
     #[test]
