@@ -49,7 +49,7 @@ pub(crate) fn unsupported_hint(key: &str) -> &'static str {
             "requesting tokens with an assertion is not supported; remove the key, and set \
              sasl.oauthbearer.client.credentials.client.id"
         }
-        _ => "Millrace does not support this feature yet and cannot safely ignore it; remove the key",
+        _ => "Millrace does not support this feature and cannot safely ignore it; remove the key",
     }
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn unsupported_error(key: &Key, text: &str) -> ConfigError {
         || unsupported_hint(key.name).to_owned(),
         |safe_value| {
             format!(
-                "Millrace does not support this feature yet and cannot safely ignore it; the value must be {}",
+                "Millrace does not support this feature and cannot safely ignore it; the value must be {}",
                 or_empty(safe_value)
             )
         },

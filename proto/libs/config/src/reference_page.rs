@@ -87,7 +87,10 @@ fn definition_cells(key: &Key) -> String {
 }
 
 fn write_rejected(page: &mut String, scope_name: &str, scope: Scope) {
-    let rows = keys_in_state(scope, KeyState::Rejected);
+    let mut rows = keys_in_state(scope, KeyState::Rejected).peekable();
+    if rows.peek().is_none() {
+        return;
+    }
     write_line(
         page,
         &format!(

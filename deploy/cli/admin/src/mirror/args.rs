@@ -156,7 +156,7 @@ impl SettingsArgs {
     }
 }
 
-/// Options of `mirror alter`.
+/// Options of `mirror update`.
 #[derive(Debug, Args)]
 pub struct UpdateArgs {
     /// The mirror.

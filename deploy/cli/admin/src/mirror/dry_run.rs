@@ -82,7 +82,7 @@ fn check_creation(
             Ok(format!("keep mirror {name}"))
         }
         Some(_) => Err(format!(
-            "mirror {name} exists; change it with `millrace mirror alter`, or choose another name"
+            "mirror {name} exists; change it with `millrace mirror update`, or choose another name"
         )),
     }
 }

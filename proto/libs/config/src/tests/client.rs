@@ -108,7 +108,7 @@ fn unsupported_settings_are_rejected_with_a_reason() {
         ),
         (
             "security.protocol=SSL\nssl.engine.factory.class=a.b.C",
-            "ssl.engine.factory.class=a.b.C: refused; Millrace does not support this feature yet and \
+            "ssl.engine.factory.class=a.b.C: refused; Millrace does not support this feature and \
              cannot safely ignore it; remove the key",
         ),
         (

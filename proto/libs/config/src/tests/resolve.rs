@@ -74,7 +74,7 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
             "log.flush.scheduler.interval.ms",
             "1000",
             ConfigErrorKind::Unsupported,
-            "log.flush.scheduler.interval.ms=1000: refused; Millrace does not support this feature yet and cannot \
+            "log.flush.scheduler.interval.ms=1000: refused; Millrace does not support this feature and cannot \
              safely ignore it; the value must be 9223372036854775807",
         ),
         (
