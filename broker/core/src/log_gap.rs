@@ -20,6 +20,9 @@ pub struct GapResponse {
     pub leader_high_watermark: HighWatermark,
     /// The log is compacted, and is certain to have had records in the gap.
     pub lost_compacted_records: bool,
+    /// The end of a compacted log whose last batch may belong into the gap. If the leader has removed the original, its first
+    /// batch can have the offsets that this one has by damage.
+    pub unconfirmed_end: Option<Offset>,
 }
 
 /// What the follower does about a gap.
@@ -44,7 +47,7 @@ impl GapResponse {
         match self.first_batch {
             None if is_committed => GapAction::Wait,
             Some(_) if is_committed && self.lost_compacted_records => GapAction::CopyAll,
-            Some(first) if self.gap.end <= first => GapAction::Accept,
+            Some(first) if self.unconfirmed_end.unwrap_or(self.gap.end) <= first => GapAction::Accept,
             _ => GapAction::CopyFromGap,
         }
     }
@@ -101,6 +104,7 @@ mod tests {
                 first_batch: first_batch.map(Offset),
                 leader_high_watermark: HighWatermark(Offset(high_watermark)),
                 lost_compacted_records,
+                unconfirmed_end: None,
             };
             response.action()
         };
@@ -110,5 +114,21 @@ mod tests {
         assert_eq!(action(None, 10, false), GapAction::CopyFromGap);
         assert_eq!(action(Some(20), 50, true), GapAction::CopyAll);
         assert_eq!(action(Some(10), 10, true), GapAction::CopyFromGap);
+    }
+
+    /// Regression: the follower kept a batch whose base offset had risen, in the place of the leader's batch at that offset.
+    #[test]
+    fn an_unconfirmed_batch_is_copied_again_if_the_leader_has_its_offsets() {
+        let action = |first_batch| {
+            let response = GapResponse {
+                gap: Offset(10)..Offset(11),
+                first_batch: Some(Offset(first_batch)),
+                leader_high_watermark: HighWatermark(Offset(50)),
+                lost_compacted_records: false,
+                unconfirmed_end: Some(Offset(12)),
+            };
+            response.action()
+        };
+        assert_eq!([11, 12].map(action), [GapAction::CopyFromGap, GapAction::Accept]);
     }
 }

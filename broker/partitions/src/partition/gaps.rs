@@ -99,7 +99,8 @@ impl LocalPartition {
         let Some(gap) = self.log.gaps().first().cloned() else {
             return Ok(None);
         };
-        let lost_compacted_records = gap.is_certain && self.log.config().cleanup.compacts();
+        let is_compacted = self.log.config().cleanup.compacts();
+        let lost_compacted_records = gap.is_certain && is_compacted;
         let (action, from) = match op {
             FollowerOp::Append { from, .. } if *from != gap.offsets.start => (GapAction::Wait, *from),
             FollowerOp::Append {
@@ -115,6 +116,7 @@ impl LocalPartition {
                         .map(|header| Offset(header.base_offset)),
                     leader_high_watermark: *high_watermark,
                     lost_compacted_records,
+                    unconfirmed_end: (is_compacted && !gap.is_certain).then(|| self.log.log_end()),
                 };
                 (response.action(), *from)
             }
