@@ -20,8 +20,8 @@ pub struct GapResponse {
     pub leader_high_watermark: HighWatermark,
     /// The log is compacted, and is certain to have had records in the gap.
     pub lost_compacted_records: bool,
-    /// The end of a compacted log whose last batch may belong into the gap. If the leader has removed the original, its first
-    /// batch can have the offsets that this one has by damage.
+    /// The end of a compacted log whose gap may be only a damaged base offset in its last batch. The leader may have compacted
+    /// that batch away, and have another one at the wrong offset.
     pub unconfirmed_end: Option<Offset>,
 }
 
