@@ -72,7 +72,7 @@ impl Log {
             producers: ProducerStateTable::default(),
             txn_checksums: TxnIndexChecksums::new(),
             gaps: Vec::new(),
-            segment_checkpoint: Vec::new(),
+            segment_checkpoint_crc: crc32c::crc32c(b""),
             snapshot_offset: None,
             dir_state: DirState::Unchanged,
         });

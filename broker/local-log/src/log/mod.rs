@@ -236,7 +236,7 @@ impl Log {
             guards: VerificationGuards::default(),
             txn_checksums: parts.txn_checksums,
             gaps: (!parts.gaps.is_empty()).then(|| parts.gaps.into()),
-            segment_checkpoint_crc: Some(crc32c::crc32c(&parts.segment_checkpoint)),
+            segment_checkpoint_crc: Some(parts.segment_checkpoint_crc),
             unsynced: UnsyncedFiles {
                 dir_state: parts.dir_state,
                 ..UnsyncedFiles::default()
@@ -316,6 +316,13 @@ impl Log {
     /// Returns the newest leader epoch.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest()
+    }
+
+    /// Returns the leader epoch of the last record.
+    pub fn last_written_epoch(&self) -> Option<LeaderEpoch> {
+        self.epochs
+            .last_written(self.bounds.log_end)
+            .map(|entry| entry.epoch)
     }
 
     fn mark_unsynced(&mut self, path: PathBuf) {
@@ -453,8 +460,7 @@ pub(crate) struct LogParts {
     pub producers: ProducerStateTable,
     pub txn_checksums: TxnIndexChecksums,
     pub gaps: Vec<Gap>,
-    /// The contents of the segment checkpoint.
-    pub segment_checkpoint: Vec<u8>,
+    pub segment_checkpoint_crc: u32,
     pub snapshot_offset: Option<Offset>,
     pub dir_state: DirState,
 }

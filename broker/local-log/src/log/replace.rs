@@ -16,6 +16,7 @@ use crate::files::{CLEANED, DELETED, LogHost, SWAP, file_name, remove_if_exists,
 use crate::roll_markers::ROLL_MARKER;
 use crate::segment::Segment;
 use crate::segment::txn_index_checkpoint::TXN_INDEX_CHECKPOINT;
+use crate::segment_checkpoint::SEGMENT_CHECKPOINT;
 
 /// The files of segments that were replaced.
 #[derive(Debug)]
@@ -27,19 +28,20 @@ pub struct ReplacedFiles {
 }
 
 impl ReplacedFiles {
-    /// Makes the new names and `txnindex-checkpoint` durable, and removes the old files. Readers with open handles are
-    /// unaffected. Blocks on the disk, and may run on any thread.
+    /// Makes the new names and the checkpoints that list them durable, and removes the old files. Readers with open handles
+    /// are unaffected. Blocks on the disk, and may run on any thread.
     ///
     /// # Errors
     /// I/O errors. Leftover files are removed at the next startup.
     pub fn remove(self) -> Result<(), LogFault> {
         let disk = &*self.host.disk;
-        let checkpoint = self.dir.join(TXN_INDEX_CHECKPOINT);
-        match disk.open(&checkpoint, OpenMode::Write) {
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
-            opened => opened
-                .and_then(|file| file.sync_data())
-                .map_err(LogFault::io("sync", &checkpoint))?,
+        for checkpoint in [TXN_INDEX_CHECKPOINT, SEGMENT_CHECKPOINT].map(|name| self.dir.join(name)) {
+            match disk.open(&checkpoint, OpenMode::Write) {
+                Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
+                opened => opened
+                    .and_then(|file| file.sync_data())
+                    .map_err(LogFault::io("sync", &checkpoint))?,
+            }
         }
         disk.sync_dir(&self.dir)
             .map_err(LogFault::io("sync", &self.dir))?;

@@ -1,7 +1,8 @@
 //! Finds the records that a log lacks below its end, because a segment was removed or cut short.
 //!
-//! The segment checkpoint shows what the log had. For a segment that it does not list, only the offset of the last batch
-//! can be compared with the next segment. This module must not raise the log start offset, or remove a whole batch.
+//! The segment checkpoint shows what the log had. For a segment that it does not list, the offset of the last batch is
+//! compared with the next segment. Compaction leaves such gaps too, so in a compacted log only an index without its segment
+//! proves a loss. This module must not raise the log start offset, or remove a whole batch.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use host::WallMs;
 use ids::Offset;
 
+use super::listing::DirListing;
 use super::segments::LogLoader;
 use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanError, Segment};
@@ -16,7 +18,11 @@ use crate::segment_checkpoint::{Gap, SegmentCheckpoint};
 
 impl LogLoader<'_> {
     /// Adds the gaps between the loaded segments and before the first.
-    pub(super) fn find_gaps(&mut self, listed: &SegmentCheckpoint) -> Result<(), LogFault> {
+    pub(super) fn find_gaps(
+        &mut self,
+        listed: &SegmentCheckpoint,
+        listing: &DirListing,
+    ) -> Result<(), LogFault> {
         #[cfg(feature = "mutants")]
         if crate::mutants::missing_segments_unnoticed() {
             return Ok(());
@@ -30,7 +36,7 @@ impl LogLoader<'_> {
             self.add_gap(gap.clone(), true);
         }
         for pair in self.segments.clone().windows(2) {
-            self.check_closed_segment(&pair[0], pair[1].base, listed)?;
+            self.check_closed_segment(&pair[0], pair[1].base, listed, listing)?;
         }
         self.check_first_segment(listed)?;
         self.gaps.sort_by_key(|gap| gap.offsets.start);
@@ -49,6 +55,7 @@ impl LogLoader<'_> {
         segment: &Segment,
         next_base: Offset,
         listed: &SegmentCheckpoint,
+        listing: &DirListing,
     ) -> Result<(), LogFault> {
         match listed.segments.get(&segment.base) {
             Some(entry) if entry.size_bytes == segment.size() => {
@@ -60,10 +67,12 @@ impl LogLoader<'_> {
                 self.add_gap(end.unwrap_or(segment.base)..next_base, end.is_some());
             }
             _ => match segment.last_batch_before(Offset(i64::MAX)) {
-                Ok(_) if self.config.cleanup.compacts() => {}
                 Ok(last) => {
                     let end = last.map_or(segment.base, |last| Offset(last.header.last_offset()).next());
-                    self.add_gap(end..next_base, false);
+                    let is_certain = listing.has_orphaned_index_in(&(end..next_base));
+                    if is_certain || !self.config.cleanup.compacts() {
+                        self.add_gap(end..next_base, is_certain);
+                    }
                 }
                 Err(ScanError::Corrupt { .. }) => self.add_gap(segment.base..next_base, false),
                 Err(ScanError::Fault(fault)) => return Err(fault),

@@ -1,6 +1,7 @@
 //! Lists a partition's directory, and cleans up operations that an earlier process left unfinished (L-18).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::swap;
@@ -18,6 +19,8 @@ pub(super) struct DirListing {
     pub snapshots: Vec<Offset>,
     /// The base offsets of segments before which a gap means lost records.
     pub roll_markers: BTreeSet<Offset>,
+    /// The index files whose segment is gone.
+    orphaned_indexes: Vec<OrphanedIndex>,
     /// The new paths of files that were renamed as strays.
     pub stray_files: Vec<PathBuf>,
     /// The contents of the segment checkpoint. Empty if there is none.
@@ -26,7 +29,32 @@ pub(super) struct DirListing {
     has_txn_checkpoint: bool,
 }
 
+struct OrphanedIndex {
+    base: Offset,
+    path: PathBuf,
+    size_bytes: u64,
+}
+
 impl DirListing {
+    /// Returns true if an index shows that a segment with records started at one of these offsets.
+    pub(super) fn has_orphaned_index_in(&self, offsets: &Range<Offset>) -> bool {
+        let mut indexes = self.orphaned_indexes.iter();
+        indexes.any(|index| index.size_bytes > 0 && offsets.contains(&index.base))
+    }
+
+    /// Call it once the segment checkpoint has the gaps that the indexes show.
+    pub(super) fn remove_orphaned_indexes(&self, host: &LogHost, first_base: Offset) -> Result<(), LogFault> {
+        // Recovery may have created the first segment, and that has replaced the indexes of its name.
+        for index in self
+            .orphaned_indexes
+            .iter()
+            .filter(|index| index.base != first_base)
+        {
+            remove_if_exists(&*host.disk, &index.path)?;
+        }
+        Ok(())
+    }
+
     /// A checkpoint that is missing or damaged lists nothing.
     pub(super) fn parse_segment_checkpoint(&self) -> SegmentCheckpoint {
         let text = str::from_utf8(&self.segment_checkpoint).ok();
@@ -59,6 +87,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
         segments: BTreeMap::new(),
         snapshots: Vec::new(),
         roll_markers: BTreeSet::new(),
+        orphaned_indexes: Vec::new(),
         stray_files: Vec::new(),
         segment_checkpoint: Vec::new(),
         has_txn_checkpoint: false,
@@ -91,11 +120,14 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
         }
         listing.snapshots.extend(parse_file_name(name, ".snapshot"));
     }
-    for (base, suffix) in by_suffix.keys() {
+    for ((base, suffix), size_bytes) in &by_suffix {
         let size = |suffix| by_suffix.get(&(*base, suffix)).copied();
         let Some(log) = size(".log") else {
-            // An index has no records.
-            remove_if_exists(&*host.disk, &dir.join(file_name(*base, suffix)))?;
+            listing.orphaned_indexes.push(OrphanedIndex {
+                base: *base,
+                path: dir.join(file_name(*base, suffix)),
+                size_bytes: *size_bytes,
+            });
             continue;
         };
         let log = u32::try_from(log).map_err(|_| LogFault::Corrupt {

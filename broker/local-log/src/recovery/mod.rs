@@ -70,7 +70,7 @@ impl Log {
         let stored_epoch = recovery.epochs.latest();
         let listed = listing.parse_segment_checkpoint();
         let checked_from = recovery.load_segments(&listing)?;
-        recovery.find_gaps(&listed)?;
+        recovery.find_gaps(&listed, &listing)?;
         suspect_listed(&recovery.segments, &listed);
         let log_start = recovery.recover_log_start()?;
         let epoch_checkpoint = recovery.recover_epochs(log_start, stored_epoch, &listed)?;
@@ -83,7 +83,8 @@ impl Log {
         let epochs = recovery.epochs;
         let report = recovery.report;
         let gaps = recovery.gaps;
-        let bounds = initial_bounds(log_start, segments[0].base, log_end, options);
+        let first_base = segments[0].base;
+        let bounds = initial_bounds(log_start, first_base, log_end, options);
         let recovery_point = options.recover_from.unwrap_or(log_end).min(log_end);
         let active = ActiveSegment::new(host, &config, active_roll_timestamp(&segments), now);
         let dir_state = dir_state_after_open(options, &report);
@@ -101,11 +102,12 @@ impl Log {
             producers,
             txn_checksums: checksums,
             gaps,
-            segment_checkpoint: listing.segment_checkpoint,
+            segment_checkpoint_crc: crc32c::crc32c(&listing.segment_checkpoint),
             snapshot_offset,
             dir_state,
         });
         log.finish_open(options, &report)?;
+        listing.remove_orphaned_indexes(host, first_base)?;
         Ok((log, report))
     }
 

@@ -59,7 +59,11 @@ pub(super) fn complete_swap(
         let segments = entries
             .iter()
             .filter_map(|entry| parse_file_name(&entry.name, ".log"));
-        if let Some(active) = segments.max().filter(|active| from < *active && *active < to) {
+        if let Some(active) = segments
+            .clone()
+            .max()
+            .filter(|active| from < *active && *active < to)
+        {
             is_complete = false;
             to = active;
         }
@@ -71,7 +75,9 @@ pub(super) fn complete_swap(
         {
             return rename_to_stray(host, dir, &new).map(Some);
         }
-        remove_old(host, dir, entries, from, to)?;
+        // An old segment after the last new batch may be half removed. Its indexes would look like those of a lost segment.
+        let next_segment = segments.filter(|base| to <= *base).min();
+        remove_old(host, dir, entries, from, next_segment.unwrap_or(to))?;
     }
     for (_, name) in &new {
         let path = dir.join(format!("{name}{SWAP}"));

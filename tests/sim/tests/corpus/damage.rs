@@ -53,3 +53,16 @@ fn a_batch_whose_length_has_risen_is_not_sent_cut_short() {
         &[SegmentRepaired],
     );
 }
+
+/// Regression: a power loss emptied the list of a compacted log's segments, so the loss of one of them went unnoticed.
+#[test]
+fn a_compacted_log_misses_a_segment_after_a_power_loss() {
+    assert_marks(
+        &[
+            "3190900690 --faults=15,20,22 --features groups,bit-rot,failed-syncs,directories,stop-all,reassign,compaction,\
+             transactions,witnesses,unverified,leases,crash-all,txn-members,lazy-logs,balancer,fast-fencing,file-damage,\
+             cleaner-syncs,cancel-stuck-move",
+        ],
+        &[GapFilled],
+    );
+}

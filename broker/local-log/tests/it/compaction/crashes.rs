@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use host::{DiskOp, SimDisk};
+use host::{Disk, DiskOp, OpenMode, SimDisk};
+use ids::Offset;
 use local_log::{Log, LogConfig, OpenOptions};
 
 use super::fixture::*;
 use super::properties::{Step, Writer, assert_same_state};
 use crate::support::failing_disk::FailingDisk;
-use crate::support::{self, NOW, dir, files, host_on, new_log, publish_all, reopen, unclean_options};
+use crate::support::{
+    self, NOW, dir, files, host_on, leader_params, new_log, publish_all, reopen, unclean_options,
+};
 
 fn config(segment_bytes: u32) -> LogConfig {
     LogConfig {
@@ -119,5 +122,89 @@ fn transient_disk_failure_during_compaction_loses_nothing_and_keeps_the_log_read
         assert_same_state(&log, &reference);
         drop(log);
         assert_intact_and_cleanable(&disk, unclean_options(end), &reference);
+    }
+}
+
+/// Empties the list of segments, as a power loss may if it comes before the sync.
+fn lose_segment_checkpoint(disk: &SimDisk) {
+    let path = dir().join("segment-checkpoint.tmp");
+    disk.open(&path, OpenMode::CreateOrWrite)
+        .unwrap()
+        .set_len(0)
+        .unwrap();
+}
+
+/// Returns a synced log with four closed segments of one record each. The last record replaces the two before it.
+fn log_with_obsolete_segments() -> (SimDisk, Log) {
+    let (disk, mut log) = compacted_log();
+    for key in ["kept", "replaced", "replaced", "replaced"] {
+        let batch = plain_batch(&[(key, Some("value"))]);
+        log.append_as_leader(None, &batch, leader_params(0)).unwrap();
+        publish_all(&mut log);
+        roll_and_sync(&mut log);
+    }
+    (disk, log)
+}
+
+/// Regression: the gap passed for the work of compaction, and the replica rejoined the ISR without those records.
+#[test]
+fn the_indexes_of_an_unlisted_segment_show_that_it_is_missing() {
+    let (disk, log) = log_with_obsolete_segments();
+    let options = unclean_options(log.log_end().0);
+    drop(log);
+    lose_segment_checkpoint(&disk);
+    disk.remove_file(&dir().join(&files(&disk, ".log")[1])).unwrap();
+
+    for start in ["first", "second"] {
+        let (log, _) = reopen(&disk, compacted_config(), options);
+        let gaps: Vec<_> = log
+            .gaps()
+            .iter()
+            .map(|gap| (gap.offsets.clone(), gap.is_certain))
+            .collect();
+        assert_eq!(gaps, [(Offset(1)..Offset(2), true)], "{start} start");
+        assert!(!files(&disk, ".timeindex").contains(&"00000000000000000001.timeindex".to_owned()));
+    }
+}
+
+#[test]
+fn no_step_of_compaction_leaves_a_gap_in_a_log_that_has_lost_its_list() {
+    for changes in 0.. {
+        let (disk, mut log) = log_with_obsolete_segments();
+        // With room for one record, the obsolete segments are replaced by one that ends before the last of them.
+        let third = dir().join(&files(&disk, ".log")[2]);
+        let segment_size = disk.read_file(&third, 1_000).unwrap().len();
+        log.update_config(config(u32::try_from(segment_size).unwrap()));
+        let options = unclean_options(log.log_end().0);
+        let cleaning = start_cleaning(&mut log, NOW).unwrap();
+        disk.fail_after(changes);
+        drop((finish_cleaning(&mut log, cleaning), log));
+        if disk.resume().is_none() {
+            assert!(!disk.exists(&third).unwrap());
+            break;
+        }
+        lose_segment_checkpoint(&disk);
+
+        let (log, _) = reopen(&disk, compacted_config(), options);
+        assert_eq!(log.gaps(), [], "after {changes} changes");
+    }
+}
+
+/// Regression: the list stayed unsynced until the log's next sync.
+#[test]
+fn the_list_of_segments_survives_a_power_loss_after_compaction() {
+    for seed in 0..16 {
+        let (disk, mut log) = log_with_obsolete_segments();
+        clean(&mut log, NOW).unwrap();
+        drop(log);
+        let read_list = || {
+            disk.read_file(&dir().join("segment-checkpoint.tmp"), 1_000)
+                .unwrap()
+        };
+        let written = read_list();
+
+        disk.crash(seed);
+
+        assert_eq!(read_list(), written, "seed {seed}");
     }
 }
