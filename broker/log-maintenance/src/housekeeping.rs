@@ -17,6 +17,8 @@ use tokio::sync::oneshot;
 
 /// The minimum interval for checkpointing recovery points, which applies while logs are compacted back to back.
 const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The minimum interval for checkpointing high watermarks, which applies while many partitions request that.
+const HIGH_WATERMARKS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The interval at which the high watermark checkpoint is rebuilt from all partitions.
 const FULL_HIGH_WATERMARKS_INTERVAL: Duration = Duration::from_secs(300);
 /// The delay before the first retention check.
@@ -57,12 +59,14 @@ pub fn start(
     ]
 }
 
-/// Checkpoints high watermarks and empty logs until the node stops. It queries only the partitions that have changed,
-/// except for an occasional full checkpoint that drops the entries of deleted partitions.
+/// Checkpoints high watermarks and empty logs until the node stops: periodically, and soon after a request. It queries only
+/// the partitions that have changed, except for an occasional full checkpoint that drops the entries of deleted partitions.
 async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     let mut last_full = dirs.now();
     loop {
-        task::sleep(interval).await;
+        let is_requested = task::timeout(interval, dirs.high_watermarks_requested())
+            .await
+            .is_ok();
         if dirs.now().since(last_full) < FULL_HIGH_WATERMARKS_INTERVAL {
             let changed = collect_offsets(&lanes, Event::CollectChangedCheckpoints).await;
             write_checkpoint(&dirs, move |dirs| dirs.update_high_watermarks(&changed)).await;
@@ -76,6 +80,9 @@ async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, 
             dirs.write_empty_logs()
         })
         .await;
+        if is_requested {
+            task::sleep(HIGH_WATERMARKS_INTERVAL_MIN).await;
+        }
     }
 }
 

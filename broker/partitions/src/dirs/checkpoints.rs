@@ -141,6 +141,16 @@ impl LogDirs {
         self.checkpoints_due.notified().await;
     }
 
+    /// Requests a checkpoint of the high watermarks before their interval ends.
+    pub fn request_high_watermarks(&self) {
+        self.high_watermarks_due.notify_one();
+    }
+
+    /// Waits for [`Self::request_high_watermarks`].
+    pub async fn high_watermarks_requested(&self) {
+        self.high_watermarks_due.notified().await;
+    }
+
     /// Checkpoints the high watermarks.
     ///
     /// # Errors

@@ -124,6 +124,8 @@ pub struct LogDirs {
     misplaced_notify: Notify,
     /// Notified when a checkpoint should be written early.
     checkpoints_due: Notify,
+    /// Likewise, for the high watermarks.
+    high_watermarks_due: Notify,
     /// The failed operations that prevent marking each directory clean.
     incomplete: Mutex<BTreeSet<(DirIndex, &'static str)>>,
     /// The progress of recovery after an unclean shutdown.
@@ -197,6 +199,7 @@ impl LogDirs {
             misplaced: Mutex::default(),
             misplaced_notify: Notify::new(),
             checkpoints_due: Notify::new(),
+            high_watermarks_due: Notify::new(),
             dirs,
             journals,
             locations: Mutex::new(locations),

@@ -188,3 +188,16 @@ fn the_objects_of_a_partition_that_a_rollback_has_lost_may_stay() {
         Pattern::of(RolledBack).then(RollbackAccepted),
     );
 }
+
+/// Regression: a leader committed the records of an earlier epoch, wrote none of its own, and was killed before it checkpointed its
+/// high watermark. The uncommitted records of the leader before it then won the election after a rollback.
+#[test]
+fn a_replaced_leader_does_not_win_against_a_successor_that_was_killed() {
+    assert_reaches(
+        "3190901150 --faults=0,8,13 --features configs,cramped-disks,directories,witnesses,retention,moves,leases,acks-one,\
+         balancer,fast-fencing,librdkafka,cancel-stuck-move,lossy-recovery",
+        Pattern::of(AppendedAfterEpochEnd)
+            .then(RollbackAccepted)
+            .then(Truncated),
+    );
+}

@@ -1,11 +1,13 @@
-//! The frequent checkpoint of the high watermarks changes only the entries that it is given.
+//! The frequent checkpoint of the high watermarks: when it comes early, and which entries it changes.
 
 use broker_core::offsets::{HighWatermark, LogStart};
+use futures::FutureExt as _;
 use host::{Disk, SimDisk};
 use ids::Offset;
 use tokio::sync::oneshot;
+use wire::batch::set_leader_epoch;
 
-use super::super::testing::{Follower, batch};
+use super::super::testing::{EPOCH, Follower, batch};
 use crate::event::Event;
 use crate::fetched_data::FollowerOp;
 
@@ -35,4 +37,31 @@ fn a_partial_checkpoint_has_the_new_high_watermark_and_keeps_the_others() {
         .disk
         .read_file("/logs/replication-offset-checkpoint".as_ref(), 1_000);
     assert_eq!(stored.unwrap(), b"0\n2\norders 0 3\norders 1 0\n");
+}
+
+/// Returns true if a follower requests a checkpoint when it copies the offsets 0 to 2, which were written in `epoch`.
+fn requests_checkpoint(epoch: i32, leader_high_watermark: i64) -> bool {
+    let follower = Follower::new();
+    let mut batch = batch(0, 1).to_vec();
+    set_leader_epoch(&mut batch, epoch);
+    follower.apply(FollowerOp::Append {
+        from: Offset(0),
+        batches: batch.into(),
+        high_watermark: HighWatermark(Offset(leader_high_watermark)),
+        last_stable: Offset(leader_high_watermark),
+        log_start: LogStart(Offset(0)),
+    });
+    follower.dirs.high_watermarks_requested().now_or_never().is_some()
+}
+
+#[test]
+fn only_a_commit_that_skips_a_leader_epoch_is_checkpointed_early() {
+    assert!(requests_checkpoint(EPOCH.0 - 2, 3));
+    assert!(!requests_checkpoint(EPOCH.0 - 2, 0), "nothing is committed");
+    assert!(
+        !requests_checkpoint(EPOCH.0 - 2, 6),
+        "the follower is catching up"
+    );
+    assert!(!requests_checkpoint(EPOCH.0 - 1, 3));
+    assert!(!requests_checkpoint(EPOCH.0, 3));
 }
