@@ -70,6 +70,14 @@ impl SegmentCheckpoint {
         crc32c::crc32c(format_epochs(epochs.entries()).as_bytes())
     }
 
+    /// Returns true if a segment with records starts at one of these offsets.
+    pub fn has_segment_in(&self, offsets: &Range<Offset>) -> bool {
+        let later = self.segments.range(offsets.start..);
+        later
+            .take_while(|(base, _)| **base < offsets.end)
+            .any(|(_, segment)| segment.size_bytes > 0)
+    }
+
     /// Returns the text of the file, which is empty if there is nothing to list.
     pub fn format(&self) -> String {
         let mut text = String::new();

@@ -124,6 +124,10 @@ impl Log {
         self.checkpoint_segments_except(0..0)
     }
 
+    pub(crate) fn has_current_segment_checkpoint(&self) -> bool {
+        self.segment_checkpoint_crc.is_some()
+    }
+
     /// A process that was killed may have written the file without a sync.
     pub(crate) fn sync_segment_checkpoint_again(&mut self) {
         if self.segments.len() > 1 {

@@ -1,8 +1,8 @@
 //! Finds the records that a log lacks below its end, because a segment was removed or cut short.
 //!
 //! The segment checkpoint shows what the log had. For a segment that it does not list, the offset of the last batch is
-//! compared with the next segment. Compaction leaves such gaps too, so in a compacted log only an index without its segment
-//! proves a loss. This module must not raise the log start offset, or remove a whole batch.
+//! compared with the next segment. Compaction leaves such gaps too, so in a compacted log only a listed segment or an index
+//! within the gap proves a loss. This module must not raise the log start offset, or remove a whole batch.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -69,9 +69,11 @@ impl LogLoader<'_> {
             _ => match segment.last_batch_before(Offset(i64::MAX)) {
                 Ok(last) => {
                     let end = last.map_or(segment.base, |last| Offset(last.header.last_offset()).next());
-                    let is_certain = listing.has_orphaned_index_in(&(end..next_base));
+                    let between = end..next_base;
+                    let is_certain =
+                        listed.has_segment_in(&between) || listing.has_orphaned_index_in(&between);
                     if is_certain || !self.config.cleanup.compacts() {
-                        self.add_gap(end..next_base, is_certain);
+                        self.add_gap(between, is_certain);
                     }
                 }
                 Err(ScanError::Corrupt { .. }) => self.add_gap(segment.base..next_base, false),

@@ -107,7 +107,10 @@ impl Log {
             dir_state,
         });
         log.finish_open(options, &report)?;
-        listing.remove_orphaned_indexes(host, first_base)?;
+        // On a full disk, they remain the only proof of a gap.
+        if log.has_current_segment_checkpoint() {
+            listing.remove_orphaned_indexes(host, first_base)?;
+        }
         Ok((log, report))
     }
 

@@ -139,11 +139,12 @@ impl Segment {
     /// Creates an empty segment, discarding any files that an earlier process left under its name.
     pub(crate) fn create(disk: &Arc<dyn Disk>, dir: &Path, base: Offset) -> Result<Segment, LogFault> {
         let segment = Segment::without_indexes(disk, dir, base, 0);
-        let file = segment.log.get_or_create()?;
-        clear(&*file).map_err(LogFault::io("truncate", segment.log.path()))?;
+        // First, or a kill could leave the indexes of a lost segment beside the new file.
         for path in &Segment::paths(dir, base)[1..] {
             remove_if_exists(&**disk, path)?;
         }
+        let file = segment.log.get_or_create()?;
+        clear(&*file).map_err(LogFault::io("truncate", segment.log.path()))?;
         Ok(segment)
     }
 

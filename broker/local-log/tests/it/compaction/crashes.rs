@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use host::{Disk, DiskOp, OpenMode, SimDisk};
 use ids::Offset;
 use local_log::{Log, LogConfig, OpenOptions};
+use wire::batch::set_base_offset;
 
 use super::fixture::*;
 use super::properties::{Step, Writer, assert_same_state};
@@ -165,6 +166,43 @@ fn the_indexes_of_an_unlisted_segment_show_that_it_is_missing() {
         assert_eq!(gaps, [(Offset(1)..Offset(2), true)], "{start} start");
         assert!(!files(&disk, ".timeindex").contains(&"00000000000000000001.timeindex".to_owned()));
     }
+}
+
+#[test]
+fn the_indexes_of_a_missing_segment_stay_while_the_disk_is_too_full_to_list_the_gap() {
+    let (disk, log) = log_with_obsolete_segments();
+    let options = unclean_options(log.log_end().0);
+    drop(log);
+    lose_segment_checkpoint(&disk);
+    disk.remove_file(&dir().join(&files(&disk, ".log")[1])).unwrap();
+    disk.set_capacity(Some(0));
+
+    for start in ["first", "second"] {
+        let (log, _) = reopen(&disk, compacted_config(), options);
+        assert_eq!(log.gaps().len(), 1, "{start} start");
+    }
+}
+
+#[test]
+fn a_listed_segment_leaves_a_gap_even_after_an_unlisted_one() {
+    let (disk, log) = log_with_obsolete_segments();
+    let options = unclean_options(log.log_end().0);
+    drop(log);
+    let [first, second] = [0, 1].map(|index| dir().join(&files(&disk, ".log")[index]));
+    // A segment that is longer than it was listed counts as unlisted.
+    let mut batch = disk.read_file(&second, 1_000).unwrap();
+    set_base_offset(&mut batch, 0);
+    disk.open(&first, OpenMode::Write)
+        .unwrap()
+        .write_at(&batch, 0)
+        .unwrap();
+    for suffix in ["log", "timeindex"] {
+        disk.remove_file(&second.with_extension(suffix)).unwrap();
+    }
+
+    let (log, _) = reopen(&disk, compacted_config(), options);
+
+    assert_eq!(log.gaps()[0].offsets, Offset(1)..Offset(2));
 }
 
 #[test]
