@@ -119,8 +119,13 @@ impl LocalPartition {
                     self.restart(shared, log_start)?;
                 }
                 self.publish_lag(high_watermark);
+                let committed_before = self.high_watermark();
                 let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
                 self.apply_effects(shared, effects);
+                // Records that were committed before this replica copied them do not depend on it.
+                if committed_before.0 < from && committed_before < high_watermark {
+                    self.checkpoint_commit_of_earlier_epoch(shared);
+                }
             }
             FollowerOp::Truncate(end) => self.truncate_diverging(shared, end)?,
             FollowerOp::Restart(start) => self.restart(shared, start)?,

@@ -169,7 +169,9 @@ impl LocalPartition {
             Effect::HighWatermarkMoved { to } => {
                 self.publish_high_watermark(*to);
                 self.handle.delayed_fetches.wake(WakeReason::HighWatermarkMoved);
-                self.checkpoint_commit_of_earlier_epoch(shared);
+                if matches!(self.replica.role(), Role::Leader(_)) {
+                    self.checkpoint_commit_of_earlier_epoch(shared);
+                }
             }
             Effect::LogStartMoved { to } => {
                 if let Err(error) = self.log.increment_log_start(to.0) {

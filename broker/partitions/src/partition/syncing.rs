@@ -2,7 +2,6 @@
 //!
 //! This module must not send responses.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ids::Moment;
@@ -237,17 +236,13 @@ impl LocalPartition {
         }
     }
 
-    /// Requests a checkpoint if the high watermark has moved in a log that has no record of this leader epoch or the one before.
+    /// Call it after a commit. Requests a checkpoint if the log has no record of this leader epoch or the one before.
     /// Another replica may have uncommitted records of an epoch in between. In an election after a rollback, only this high
     /// watermark shows that they have been replaced.
     pub(super) fn checkpoint_commit_of_earlier_epoch(&self, shared: &LaneContext) {
         let leader_epoch = self.replica.assignment().state.leader_epoch;
         let last_written = self.log.last_written_epoch();
-        if last_written.is_none_or(|last| leader_epoch.0 - last.0 <= 1) {
-            return;
-        }
-        // A follower that catches up moves its high watermark with every fetch.
-        if self.handle.is_leader() || self.handle.lag.load(Ordering::Relaxed) == 0 {
+        if last_written.is_some_and(|last| leader_epoch.0 - last.0 > 1) {
             shared.dirs.request_high_watermarks();
         }
     }

@@ -10,7 +10,7 @@ use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, LogEndPosition, Partition};
 use metadata::min_isr;
 use metadata::record::{PartitionChanged, Record};
-use metadata::rollback::{LogReport, ReplicaLog, ReportedLogs};
+use metadata::rollback::{LogReport, ReplicaLog, ReportedLogs, has_undecided_divergence};
 
 use super::draft::Draft;
 use crate::command::Reply;
@@ -64,8 +64,9 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
         };
         let is_complete = all_rejoined && state.replicas.iter().all(has_reported);
         let intact = logs.iter().filter(|(_, log)| !log.is_untrusted).count();
-        let has_committed_records =
-            logs.len() == state.replicas.len() || state.replicas.len().saturating_sub(min_isr) < intact;
+        let is_enough =
+            state.replicas.len().saturating_sub(min_isr) < intact && !has_undecided_divergence(reported);
+        let has_committed_records = logs.len() == state.replicas.len() || is_enough;
         (is_complete || has_committed_records)
             .then(|| eligibility_record(image, *id, best_replicas(state, &logs)))
     });
@@ -93,7 +94,7 @@ fn best_replicas(state: &Partition, logs: &[(BrokerId, ReplicaLog)]) -> Vec<Brok
     let emptied = EmptiedEnd::new(logs.iter().map(|(_, log)| (position(log), log.high_watermark.0)));
     let rank = |log: &ReplicaLog| {
         let is_superseded = emptied.is_ahead_of(position(log), state)
-            || logs.iter().any(|(_, other)| is_superseded_by(log, other));
+            || logs.iter().any(|(_, other)| log.is_superseded_by(other));
         (!is_superseded, position(log))
     };
     let best = logs.iter().map(|(_, log)| rank(log)).max();
@@ -102,15 +103,6 @@ fn best_replicas(state: &Partition, logs: &[(BrokerId, ReplicaLog)]) -> Vec<Brok
     }
     let replicas = logs.iter().filter(|(_, log)| Some(rank(log)) == best);
     replicas.map(|(id, _)| *id).collect()
-}
-
-/// Returns true if the last epoch of `log` committed nothing, and a later leader committed the records of an earlier
-/// epoch in its place. That leader need not have written a record of its own, so the higher epoch alone proves nothing.
-fn is_superseded_by(log: &ReplicaLog, other: &ReplicaLog) -> bool {
-    other.last_epoch.is_some()
-        && other.last_epoch < log.last_epoch
-        && log.high_watermark <= log.last_epoch_start
-        && log.last_epoch_start < other.high_watermark
 }
 
 /// Returns the record that makes these replicas eligible. An ordinary election follows once one of them is unfenced.

@@ -424,6 +424,25 @@ fn uncommitted_records_of_a_later_epoch_lose_against_committed_ones() {
     assert_eq!(state(&cluster, "old").leader, Some(BrokerId(2)));
 }
 
+/// Regression: the follower had not learnt the high watermark, so its committed records lost although their leader was only late.
+#[test]
+fn logs_that_diverge_above_their_high_watermarks_wait_for_the_last_replica() {
+    let disaster = Disaster::new(&[("min.insync.replicas", "2")], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    let committed_to_five = |log| ReplicaLog {
+        high_watermark: Offset(5),
+        ..log
+    };
+    disaster.rejoin_with_old(&mut cluster, 1, committed_to_five(ending(2, 5, 12)));
+    disaster.rejoin_with_old(&mut cluster, 2, committed_to_five(ending(1, 0, 10)));
+    cluster.advance(SESSION_AND_GRACE);
+    assert_eq!(state(&cluster, "old").leader, None);
+
+    disaster.rejoin_with_old(&mut cluster, 3, ending(1, 0, 10));
+
+    assert_eq!(state(&cluster, "old").leader, Some(BrokerId(2)));
+}
+
 #[test]
 fn a_partition_that_was_served_before_the_rollback_was_noticed_keeps_its_leader() {
     let disaster = Disaster::new(&[], |_| {});

@@ -6,7 +6,7 @@
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::recovery_quorum::{RecoveryQuorum, complete_before_crash};
-use metadata::rollback::{LogReport, ReportedLogs};
+use metadata::rollback::{LogReport, ReportedLogs, has_undecided_divergence};
 use metadata_history::events::Event;
 
 use super::partition_group::{Group, sorted};
@@ -235,6 +235,11 @@ fn add_causes(finding: &mut Finding, metadata: Metadata<'_>, id: PartitionId, st
         if (metadata.image.rollback.last).is_some_and(|last| last.min_isr_changed) {
             finding.causes.push(Fact::new(
                 "all replicas are needed, because fewer than min.insync.replicas may have a committed record",
+            ));
+        }
+        if has_undecided_divergence(reported) {
+            finding.causes.push(Fact::new(
+                "all replicas are needed, because two logs diverge above their high watermarks",
             ));
         }
         return;

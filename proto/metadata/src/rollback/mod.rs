@@ -12,4 +12,4 @@ mod state;
 pub use counters::{Counters, is_recovery_term, recovery_term};
 pub use lineage::{Lineage, TermHistory, TermStart};
 pub use report::{BrokerLineage, StoredLog, StoredLogs};
-pub use state::{LogReport, ReplicaLog, ReportedLogs, Rollback, RollbackImage};
+pub use state::{LogReport, ReplicaLog, ReportedLogs, Rollback, RollbackImage, has_undecided_divergence};

@@ -75,6 +75,33 @@ pub struct ReplicaLog {
     pub is_untrusted: bool,
 }
 
+impl ReplicaLog {
+    /// Returns true if the last epoch of this log committed nothing, and a later leader committed the records of an earlier
+    /// epoch in its place. That leader need not have written a record of its own, so the higher epoch alone proves nothing.
+    #[must_use]
+    pub fn is_superseded_by(&self, other: &Self) -> bool {
+        self.is_contested_by(other) && self.last_epoch_start < other.high_watermark
+    }
+
+    /// Returns true if `other` has records of an earlier epoch where this log's last epoch is not known to have committed any.
+    fn is_contested_by(&self, other: &Self) -> bool {
+        other.last_epoch.is_some()
+            && other.last_epoch < self.last_epoch
+            && self.high_watermark <= self.last_epoch_start
+            && self.last_epoch_start < other.log_end
+    }
+}
+
+/// Returns true if two logs diverge above their high watermarks. A follower learns of a commit late, so a replica that has
+/// not reported may be the only one that knows which log has the committed records.
+#[must_use]
+pub fn has_undecided_divergence(reported: &ReportedLogs) -> bool {
+    let logs = || reported.values().filter_map(|report| report.log());
+    logs().any(|log| {
+        logs().any(|other| log.is_contested_by(&other)) && !logs().any(|other| log.is_superseded_by(&other))
+    })
+}
+
 impl RollbackImage {
     /// Returns true until an operator confirms the retention settings that the last rollback has brought back.
     #[must_use]

@@ -39,29 +39,33 @@ fn a_partial_checkpoint_has_the_new_high_watermark_and_keeps_the_others() {
     assert_eq!(stored.unwrap(), b"0\n2\norders 0 3\norders 1 0\n");
 }
 
-/// Returns true if a follower requests a checkpoint when it copies the offsets 0 to 2, which were written in `epoch`.
-fn requests_checkpoint(epoch: i32, leader_high_watermark: i64) -> bool {
+/// Returns true if a follower requests a checkpoint. It copies the offsets 0 to 2, which were written in `epoch`, and then
+/// gets an empty response. The two responses have these high watermarks.
+fn requests_checkpoint(epoch: i32, high_watermarks: [i64; 2]) -> bool {
     let follower = Follower::new();
     let mut batch = batch(0, 1).to_vec();
     set_leader_epoch(&mut batch, epoch);
-    follower.apply(FollowerOp::Append {
-        from: Offset(0),
-        batches: batch.into(),
-        high_watermark: HighWatermark(Offset(leader_high_watermark)),
-        last_stable: Offset(leader_high_watermark),
-        log_start: LogStart(Offset(0)),
-    });
+    let responses = [(0, batch), (3, Vec::new())];
+    for ((from, batches), high_watermark) in responses.into_iter().zip(high_watermarks) {
+        follower.apply(FollowerOp::Append {
+            from: Offset(from),
+            batches: batches.into(),
+            high_watermark: HighWatermark(Offset(high_watermark)),
+            last_stable: Offset(high_watermark),
+            log_start: LogStart(Offset(0)),
+        });
+    }
     follower.dirs.high_watermarks_requested().now_or_never().is_some()
 }
 
 #[test]
 fn only_a_commit_that_skips_a_leader_epoch_is_checkpointed_early() {
-    assert!(requests_checkpoint(EPOCH.0 - 2, 3));
-    assert!(!requests_checkpoint(EPOCH.0 - 2, 0), "nothing is committed");
+    assert!(requests_checkpoint(EPOCH.0 - 2, [0, 3]));
+    assert!(!requests_checkpoint(EPOCH.0 - 2, [0, 0]), "nothing is committed");
     assert!(
-        !requests_checkpoint(EPOCH.0 - 2, 6),
+        !requests_checkpoint(EPOCH.0 - 2, [3, 6]),
         "the follower is catching up"
     );
-    assert!(!requests_checkpoint(EPOCH.0 - 1, 3));
-    assert!(!requests_checkpoint(EPOCH.0, 3));
+    assert!(!requests_checkpoint(EPOCH.0 - 1, [0, 3]));
+    assert!(!requests_checkpoint(EPOCH.0, [0, 3]));
 }
