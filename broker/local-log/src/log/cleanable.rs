@@ -130,8 +130,9 @@ impl Log {
         } else if cleanable.dirty_ratio_ppm() > self.config.compaction.min_dirty_ppm {
             Some(CleaningReason::DirtyRatio)
         } else {
-            let is_cleanable =
-                from <= self.segments[end].base && cleanable.clean_bytes + cleanable.dirty_bytes > 0;
+            // After a crash, the high watermark may be below the segments that were compacted before.
+            let is_cleanable = (from..=self.bounds.last_stable).contains(&self.segments[end].base)
+                && cleanable.clean_bytes + cleanable.dirty_bytes > 0;
             let can_delete = tombstones == TombstonePolicy::Expire && self.may_have_expired_tombstones(now);
             (is_cleanable && can_delete).then_some(CleaningReason::DeleteHorizon)
         };

@@ -435,6 +435,27 @@ fn a_full_scan_sees_the_tombstone_of_a_value_that_it_has_seen() {
     assert_eq!(rest, [1, 2]);
 }
 
+/// Regression: after a crash, the checkpoint of the high watermark was older than the cleaner's, and the pass panicked.
+#[test]
+fn expired_tombstones_wait_until_their_segments_are_known_to_be_committed() {
+    let (disk, mut log) = compacted_log();
+    append(&mut log, &plain_batch(&[("k", None), ("other", Some("1"))]));
+    roll_and_sync(&mut log);
+    clean(&mut log, NOW).unwrap();
+    let options = OpenOptions {
+        first_dirty_offset: log.first_dirty_offset(),
+        ..support::unclean_options(log.log_end().0)
+    };
+    drop(log);
+    let (mut log, _) = reopen(&disk, compacted_config(), options);
+
+    assert_eq!(clean(&mut log, after(RETENTION_MS)), None);
+
+    support::publish_all(&mut log);
+    clean(&mut log, after(RETENTION_MS)).unwrap();
+    assert_eq!(render(&log), "1:other=1");
+}
+
 #[test]
 fn restarts_do_not_postpone_the_removal_of_a_tombstone() {
     // The file is intact, torn, or missing as in a directory that Kafka wrote.
