@@ -143,6 +143,8 @@ fn find_topics<'a>(
             }
         }
     }
+    // A broker that has missed an earlier rollback knows nothing of the deletions since.
+    found.retain(|id, _| !image.rollback.deleted_topics.contains(id));
     found
 }
 

@@ -647,6 +647,29 @@ fn the_leftover_log_of_a_deleted_topic_is_not_adopted() {
     assert!(cluster.image().topic_by_name("deleted").is_none());
 }
 
+/// Regression: a broker that had missed an earlier rollback brought the topic back, although its objects were being deleted.
+#[test]
+fn a_topic_that_is_listed_as_deleted_is_not_adopted() {
+    let mut disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));
+    let log = disaster.log("new", 1, ending(0, 0, 3));
+    disaster
+        .backup
+        .rollback
+        .deleted_topics
+        .insert(log.partition.topic);
+    let mut cluster = disaster.recovered_quorum();
+    let inventory = Inventory {
+        broker: BrokerId(1),
+        lineage: disaster.lineage(false),
+        logs: listing([log]),
+        image: Some(disaster.lost.clone()),
+    };
+
+    accept(&mut cluster, vec![inventory], &[]);
+
+    assert!(cluster.image().topic_by_name("new").is_none());
+}
+
 #[test]
 fn only_a_broker_with_unreadable_logs_and_no_metadata_may_have_unlisted_topics() {
     let disaster = Disaster::new(&[], |cluster| create(cluster, "new", &[]));

@@ -201,3 +201,15 @@ fn a_replaced_leader_does_not_win_against_a_successor_that_was_killed() {
             .then(Truncated),
     );
 }
+
+/// Regression: a diskless topic was deleted between two rollbacks, and adopted again from a broker that had missed the first.
+#[test]
+fn a_second_rollback_does_not_bring_back_a_deleted_topic() {
+    assert_reaches(
+        "3200901100 --features bit-rot,cramped-disks,directories,reassign,witnesses,rollback,leases,tiering,diskless,acks-one,\
+         deletions,balancer,fast-fencing,librdkafka,file-damage,no-space-at-sync,repair-crash",
+        Pattern::of(RollbackAccepted)
+            .then(RolledBack)
+            .then(RollbackAccepted),
+    );
+}

@@ -200,7 +200,8 @@ fn unknown_topics(image: &Image, inventories: &[Inventory], lost: Option<&Image>
             .logs
             .found
             .iter()
-            .filter(|log| image.partition(log.partition).is_none());
+            .filter(|log| image.partition(log.partition).is_none())
+            .filter(|log| !image.rollback.deleted_topics.contains(&log.partition.topic));
         // A broker that follows this history deletes or sets aside such a log by itself.
         for stored in unknown.filter(|log| log.is_stray || is_ahead) {
             let (partitions, brokers, is_served) = found
