@@ -14,13 +14,14 @@ use crate::segment_checkpoint::{SEGMENT_CHECKPOINT, SegmentCheckpoint};
 use ids::Offset;
 
 /// The contents of a partition's directory after cleanup.
+#[derive(Default)]
 pub(super) struct DirListing {
     pub segments: BTreeMap<Offset, (FileSizes, IndexPresence)>,
     pub snapshots: Vec<Offset>,
     /// The base offsets of segments before which a gap means lost records.
     pub roll_markers: BTreeSet<Offset>,
     /// The index files whose segment is gone.
-    orphaned_indexes: Vec<OrphanedIndex>,
+    pub orphaned_indexes: Vec<OrphanedIndex>,
     /// The new paths of files that were renamed as strays.
     pub stray_files: Vec<PathBuf>,
     /// The contents of the segment checkpoint. Empty if there is none.
@@ -29,9 +30,9 @@ pub(super) struct DirListing {
     has_txn_checkpoint: bool,
 }
 
-struct OrphanedIndex {
-    base: Offset,
-    path: PathBuf,
+pub(super) struct OrphanedIndex {
+    pub base: Offset,
+    pub path: PathBuf,
     size_bytes: u64,
 }
 
@@ -40,19 +41,6 @@ impl DirListing {
     pub(super) fn has_orphaned_index_in(&self, offsets: &Range<Offset>) -> bool {
         let mut indexes = self.orphaned_indexes.iter();
         indexes.any(|index| index.size_bytes > 0 && offsets.contains(&index.base))
-    }
-
-    /// Call it once the segment checkpoint has the gaps that the indexes show.
-    pub(super) fn remove_orphaned_indexes(&self, host: &LogHost, first_base: Offset) -> Result<(), LogFault> {
-        // Recovery may have created the first segment, and that has replaced the indexes of its name.
-        for index in self
-            .orphaned_indexes
-            .iter()
-            .filter(|index| index.base != first_base)
-        {
-            remove_if_exists(&*host.disk, &index.path)?;
-        }
-        Ok(())
     }
 
     /// A checkpoint that is missing or damaged lists nothing.
@@ -83,15 +71,7 @@ pub(super) enum IndexPresence {
 
 /// Lists the directory, after finishing or undoing operations that an earlier process left unfinished (L-18).
 pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing, LogFault> {
-    let mut listing = DirListing {
-        segments: BTreeMap::new(),
-        snapshots: Vec::new(),
-        roll_markers: BTreeSet::new(),
-        orphaned_indexes: Vec::new(),
-        stray_files: Vec::new(),
-        segment_checkpoint: Vec::new(),
-        has_txn_checkpoint: false,
-    };
+    let mut listing = DirListing::default();
     let mut by_suffix: BTreeMap<(Offset, &str), u64> = BTreeMap::new();
     let list = || host.disk.list(dir).map_err(LogFault::io("list", dir));
     let mut entries = list()?;

@@ -19,12 +19,12 @@ use std::sync::Arc;
 
 use host::WallMs;
 
-use self::listing::list_and_clean_up;
+use self::listing::{DirListing, list_and_clean_up};
 use self::segments::LogLoader;
 use crate::checkpoint;
 use crate::config::LogConfig;
 use crate::errors::LogFault;
-use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
+use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text, remove_if_exists};
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log::{ActiveSegment, DirState, Log, LogBounds, LogParts, RollTimestamp};
 use crate::segment::{Harm, Segment, SegmentDamage};
@@ -107,10 +107,7 @@ impl Log {
             dir_state,
         });
         log.finish_open(options, &report)?;
-        // On a full disk, they remain the only proof of a gap.
-        if log.has_current_segment_checkpoint() {
-            listing.remove_orphaned_indexes(host, first_base)?;
-        }
+        remove_orphaned_indexes(&log, &listing, host, first_base)?;
         Ok((log, report))
     }
 
@@ -128,6 +125,27 @@ impl Log {
         self.publish(high_watermark, self.last_stable_offset(high_watermark));
         Ok(())
     }
+}
+
+/// Keeps them on a full disk, where they remain the only proof of a gap.
+fn remove_orphaned_indexes(
+    log: &Log,
+    listing: &DirListing,
+    host: &LogHost,
+    first_base: Offset,
+) -> Result<(), LogFault> {
+    if !log.has_current_segment_checkpoint() {
+        return Ok(());
+    }
+    // Recovery may have created the first segment, and that has replaced the indexes of its name.
+    for index in listing
+        .orphaned_indexes
+        .iter()
+        .filter(|index| index.base != first_base)
+    {
+        remove_if_exists(&*host.disk, &index.path)?;
+    }
+    Ok(())
 }
 
 /// Resumes the repairs of an earlier process.

@@ -118,20 +118,27 @@ impl LocalPartition {
                     warn!(partition = %self.handle.name, "compaction removed a transaction marker before this replica copied it; copying the log again");
                     self.restart(shared, log_start)?;
                 }
-                self.publish_lag(high_watermark);
-                let committed_before = self.high_watermark();
-                let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
-                self.apply_effects(shared, effects);
-                // Records that were committed before this replica copied them do not depend on it.
-                if committed_before.0 < from && committed_before < high_watermark {
-                    self.checkpoint_commit_of_earlier_epoch(shared);
-                }
+                self.apply_leader_offsets(shared, &fetch);
             }
             FollowerOp::Truncate(end) => self.truncate_diverging(shared, end)?,
             FollowerOp::Restart(start) => self.restart(shared, start)?,
             FollowerOp::RestartFromRemote(point) => return self.restart_from_remote(shared, &point),
         }
         Ok(LogWriteOutcome::Done(self.local_log()))
+    }
+
+    fn apply_leader_offsets(&mut self, shared: &LaneContext, fetch: &AppendedFetch) {
+        let high_watermark = fetch.leader_high_watermark;
+        self.publish_lag(high_watermark);
+        let committed_before = self.high_watermark();
+        let effects = self
+            .replica
+            .apply_leader_offsets(high_watermark, fetch.leader_log_start);
+        self.apply_effects(shared, effects);
+        // Records that were committed before this replica copied them do not depend on it.
+        if committed_before.0 < fetch.fetch_offset && committed_before < high_watermark {
+            self.checkpoint_commit_of_earlier_epoch(shared);
+        }
     }
 
     /// Empties the log. The leader has reported that all of it is below the log start offset, or still has the records and
