@@ -145,10 +145,9 @@ impl Log {
         self.unsynced.dir_state = DirState::Changed;
         let snapshot = self.dir.join(file_name(segment.base, ".snapshot"));
         let mut renamed = Vec::new();
-        for path in Segment::paths(&self.dir, segment.base)
-            .into_iter()
-            .chain([snapshot])
-        {
+        let [log, index, time_index, txn_index] = Segment::paths(&self.dir, segment.base);
+        // After a crash, an offset or time index without its `.log` file means that the segment was lost.
+        for path in [index, time_index, log, txn_index, snapshot] {
             let deleted = with_suffix(&path, DELETED);
             match self.host.disk.rename(&path, &deleted) {
                 Ok(()) => renamed.push(deleted),

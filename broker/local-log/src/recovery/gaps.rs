@@ -38,7 +38,7 @@ impl LogLoader<'_> {
         for pair in self.segments.clone().windows(2) {
             self.check_closed_segment(&pair[0], pair[1].base, listed, listing)?;
         }
-        self.check_first_segment(listed)?;
+        self.check_first_segment(listed, listing)?;
         self.gaps.sort_by_key(|gap| gap.offsets.start);
         self.gaps.dedup();
         Ok(())
@@ -70,8 +70,8 @@ impl LogLoader<'_> {
                 Ok(last) => {
                     let end = last.map_or(segment.base, |last| Offset(last.header.last_offset()).next());
                     let between = end..next_base;
-                    let is_certain =
-                        listed.has_segment_in(&between) || listing.has_orphaned_index_in(&between);
+                    let is_certain = listed.has_segment_in(&between)
+                        || listing.missing_segments().any(|base| between.contains(&base));
                     if is_certain || !self.config.cleanup.compacts() {
                         self.add_gap(between, is_certain);
                     }
@@ -97,13 +97,21 @@ impl LogLoader<'_> {
 
     /// Puts an empty segment in the place of missing first ones. The log start offset would otherwise rise, and the other
     /// replicas would delete their copies.
-    fn check_first_segment(&mut self, listed: &SegmentCheckpoint) -> Result<(), LogFault> {
+    fn check_first_segment(
+        &mut self,
+        listed: &SegmentCheckpoint,
+        listing: &DirListing,
+    ) -> Result<(), LogFault> {
         let log_start = self.options.log_start;
-        let expected = match listed.segments.keys().next() {
-            Some(first_listed) => log_start.max(*first_listed),
-            None if self.options.is_log_start_exact && self.config.remote.is_none() => log_start,
-            None => return Ok(()),
+        let first_known = match listed.segments.keys().next() {
+            Some(first_listed) => Some(*first_listed),
+            None if self.options.is_log_start_exact && self.config.remote.is_none() => Some(log_start),
+            None => listing.missing_segments().next(),
         };
+        let Some(first_known) = first_known else {
+            return Ok(());
+        };
+        let expected = log_start.max(first_known);
         let first = Arc::clone(&self.segments[0]);
         if first.base <= expected {
             return Ok(());

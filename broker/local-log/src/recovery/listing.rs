@@ -1,7 +1,6 @@
 //! Lists a partition's directory, and cleans up operations that an earlier process left unfinished (L-18).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::swap;
@@ -33,14 +32,17 @@ pub(super) struct DirListing {
 pub(super) struct OrphanedIndex {
     pub base: Offset,
     pub path: PathBuf,
-    size_bytes: u64,
+    /// False if the index is empty, or is one that retention removes after its segment.
+    proves_records: bool,
 }
 
 impl DirListing {
-    /// Returns true if an index shows that a segment with records started at one of these offsets.
-    pub(super) fn has_orphaned_index_in(&self, offsets: &Range<Offset>) -> bool {
-        let mut indexes = self.orphaned_indexes.iter();
-        indexes.any(|index| index.size_bytes > 0 && offsets.contains(&index.base))
+    /// Returns the base offsets of the missing segments whose indexes show that they had records, lowest first.
+    pub(super) fn missing_segments(&self) -> impl Iterator<Item = Offset> {
+        let indexes = self.orphaned_indexes.iter();
+        indexes
+            .filter(|index| index.proves_records)
+            .map(|index| index.base)
     }
 
     /// A checkpoint that is missing or damaged lists nothing.
@@ -106,7 +108,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
             listing.orphaned_indexes.push(OrphanedIndex {
                 base: *base,
                 path: dir.join(file_name(*base, suffix)),
-                size_bytes: *size_bytes,
+                proves_records: *size_bytes > 0 && *suffix != ".txnindex",
             });
             continue;
         };

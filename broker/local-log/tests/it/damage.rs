@@ -351,6 +351,42 @@ fn segments_that_retention_has_deleted_are_no_gap_after_a_crash() {
     assert_eq!((log.log_start(), log.gaps()), (third, &[][..]));
 }
 
+/// Regression: the log start offset rose to the second segment, and the followers deleted their copies.
+#[test]
+fn the_indexes_of_an_unlisted_first_segment_show_that_it_is_missing_after_a_crash() {
+    let (disk, _) = closed_log();
+    open_dir(&disk).clear_clean_shutdown().unwrap();
+    let missing = LOG_START..base_of_segment(&disk, 1);
+    disk.remove_file(&dir().join("segment-checkpoint.tmp")).unwrap();
+    disk.remove_file(&nth_file(&disk, ".log", 0)).unwrap();
+
+    for _ in 0..2 {
+        let (log, _) = start(&disk).unwrap();
+        assert_eq!(log.log_start(), LOG_START);
+        assert_eq!(log.gaps(), certain(missing.clone()));
+    }
+}
+
+#[test]
+fn no_step_of_retention_leaves_a_gap_in_a_log_that_has_lost_its_list() {
+    for changes in 0.. {
+        let (disk, _) = closed_log();
+        open_dir(&disk).clear_clean_shutdown().unwrap();
+        let (mut log, _) = start(&disk).unwrap();
+        let third = base_of_segment(&disk, 2);
+        disk.fail_after(changes);
+        let deleted = log.delete_old_segments(WallMs(NOW.0 + HOUR_MS as i64 + third.0));
+        drop(log);
+        if disk.resume().is_none() {
+            assert_eq!(deleted.unwrap().len(), 2);
+            break;
+        }
+        disk.remove_file(&dir().join("segment-checkpoint.tmp")).unwrap();
+
+        assert_eq!(start(&disk).unwrap().0.gaps(), [], "after {changes} changes");
+    }
+}
+
 #[test]
 fn leader_epochs_that_disagree_with_the_batches_are_rebuilt() {
     for wrong in ["3 45\n", "3 24\n", "3 26\n", "2 25\n", "3 95\n"] {

@@ -147,14 +147,20 @@ fn log_with_obsolete_segments() -> (SimDisk, Log) {
     (disk, log)
 }
 
-/// Regression: the gap passed for the work of compaction, and the replica rejoined the ISR without those records.
-#[test]
-fn the_indexes_of_an_unlisted_segment_show_that_it_is_missing() {
+/// Returns a disk whose log has lost its list and its second segment, and the options for its next start.
+fn disk_without_second_segment() -> (SimDisk, OpenOptions) {
     let (disk, log) = log_with_obsolete_segments();
     let options = unclean_options(log.log_end().0);
     drop(log);
     lose_segment_checkpoint(&disk);
     disk.remove_file(&dir().join(&files(&disk, ".log")[1])).unwrap();
+    (disk, options)
+}
+
+/// Regression: the gap passed for the work of compaction, and the replica rejoined the ISR without those records.
+#[test]
+fn the_indexes_of_an_unlisted_segment_show_that_it_is_missing() {
+    let (disk, options) = disk_without_second_segment();
 
     for start in ["first", "second"] {
         let (log, _) = reopen(&disk, compacted_config(), options);
@@ -170,11 +176,7 @@ fn the_indexes_of_an_unlisted_segment_show_that_it_is_missing() {
 
 #[test]
 fn the_indexes_of_a_missing_segment_stay_while_the_disk_is_too_full_to_list_the_gap() {
-    let (disk, log) = log_with_obsolete_segments();
-    let options = unclean_options(log.log_end().0);
-    drop(log);
-    lose_segment_checkpoint(&disk);
-    disk.remove_file(&dir().join(&files(&disk, ".log")[1])).unwrap();
+    let (disk, options) = disk_without_second_segment();
     disk.set_capacity(Some(0));
 
     for start in ["first", "second"] {
