@@ -54,7 +54,7 @@ pub(crate) struct ListedSegment {
 }
 
 /// The contents of the file.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SegmentCheckpoint {
     /// By base offset.
     pub segments: BTreeMap<Offset, ListedSegment>,

@@ -10,19 +10,14 @@ use std::sync::Arc;
 use host::WallMs;
 use ids::Offset;
 
-use super::listing::DirListing;
 use super::segments::LogLoader;
 use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanError, Segment};
-use crate::segment_checkpoint::{Gap, SegmentCheckpoint};
+use crate::segment_checkpoint::{Gap, ListedSegment, SEGMENT_CHECKPOINT, SegmentCheckpoint};
 
 impl LogLoader<'_> {
     /// Adds the gaps between the loaded segments and before the first.
-    pub(super) fn find_gaps(
-        &mut self,
-        listed: &SegmentCheckpoint,
-        listing: &DirListing,
-    ) -> Result<(), LogFault> {
+    pub(super) fn find_gaps(&mut self, listed: &SegmentCheckpoint) -> Result<(), LogFault> {
         #[cfg(feature = "mutants")]
         if crate::mutants::missing_segments_unnoticed() {
             return Ok(());
@@ -36,9 +31,9 @@ impl LogLoader<'_> {
             self.add_gap(gap.clone(), true);
         }
         for pair in self.segments.clone().windows(2) {
-            self.check_closed_segment(&pair[0], pair[1].base, listed, listing)?;
+            self.check_closed_segment(&pair[0], pair[1].base, listed)?;
         }
-        self.check_first_segment(listed, listing)?;
+        self.check_first_segment(listed)?;
         self.gaps.sort_by_key(|gap| gap.offsets.start);
         self.gaps.dedup();
         Ok(())
@@ -55,7 +50,6 @@ impl LogLoader<'_> {
         segment: &Segment,
         next_base: Offset,
         listed: &SegmentCheckpoint,
-        listing: &DirListing,
     ) -> Result<(), LogFault> {
         match listed.segments.get(&segment.base) {
             Some(entry) if entry.size_bytes == segment.size() => {
@@ -71,7 +65,7 @@ impl LogLoader<'_> {
                     let end = last.map_or(segment.base, |last| Offset(last.header.last_offset()).next());
                     let between = end..next_base;
                     let is_certain = listed.has_segment_in(&between)
-                        || listing.missing_segments().any(|base| between.contains(&base));
+                        || self.missing_segments.iter().any(|base| between.contains(base));
                     if is_certain || !self.config.cleanup.compacts() {
                         self.add_gap(between, is_certain);
                     }
@@ -97,18 +91,16 @@ impl LogLoader<'_> {
 
     /// Puts an empty segment in the place of missing first ones. The log start offset would otherwise rise, and the other
     /// replicas would delete their copies.
-    fn check_first_segment(
-        &mut self,
-        listed: &SegmentCheckpoint,
-        listing: &DirListing,
-    ) -> Result<(), LogFault> {
+    fn check_first_segment(&mut self, listed: &SegmentCheckpoint) -> Result<(), LogFault> {
         let log_start = self.options.log_start;
         let first_known = match listed.segments.keys().next() {
-            Some(first_listed) => Some(*first_listed),
-            None if self.options.is_log_start_exact && self.config.remote.is_none() => Some(log_start),
-            None => listing.missing_segments().next(),
+            None if self.options.is_log_start_exact && self.config.remote.is_none() => Some(&log_start),
+            first_listed => first_listed
+                .into_iter()
+                .chain(self.missing_segments.first())
+                .min(),
         };
-        let Some(first_known) = first_known else {
+        let Some(&first_known) = first_known else {
             return Ok(());
         };
         let expected = log_start.max(first_known);
@@ -117,6 +109,9 @@ impl LogLoader<'_> {
             return Ok(());
         }
         self.add_missing_segments(expected..first.base, listed);
+        if !listed.segments.contains_key(&expected) {
+            self.list_missing_segment(expected..first.base, listed)?;
+        }
         let empty = Segment::create(&self.host.disk, self.dir, expected)?;
         // Retention takes the age of an empty segment from its file.
         if first.size() > 0
@@ -129,6 +124,24 @@ impl LogLoader<'_> {
         empty.unload()?;
         self.segments.insert(0, Arc::new(empty));
         Ok(())
+    }
+
+    /// The empty segment that takes its place removes its indexes, so a kill before the gap is listed would hide the loss.
+    fn list_missing_segment(
+        &self,
+        offsets: Range<Offset>,
+        listed: &SegmentCheckpoint,
+    ) -> Result<(), LogFault> {
+        let missing = ListedSegment {
+            end: offsets.end,
+            // Any size above that of the empty segment shows the loss.
+            size_bytes: u32::MAX,
+        };
+        let mut checkpoint = listed.clone();
+        checkpoint.segments.insert(offsets.start, missing);
+        let path = self.dir.join(SEGMENT_CHECKPOINT);
+        host::replace_file(&*self.host.disk, &path, checkpoint.format().as_bytes())
+            .map_err(LogFault::io("write", &path))
     }
 }
 

@@ -37,12 +37,13 @@ pub(super) struct OrphanedIndex {
 }
 
 impl DirListing {
-    /// Returns the base offsets of the missing segments whose indexes show that they had records, lowest first.
-    pub(super) fn missing_segments(&self) -> impl Iterator<Item = Offset> {
+    /// Returns the base offsets of the missing segments whose indexes show that they had records.
+    pub(super) fn missing_segments(&self) -> BTreeSet<Offset> {
         let indexes = self.orphaned_indexes.iter();
         indexes
             .filter(|index| index.proves_records)
             .map(|index| index.base)
+            .collect()
     }
 
     /// A checkpoint that is missing or damaged lists nothing.

@@ -36,7 +36,7 @@ pub use self::report::{OpenOptions, OpenReport, TruncatedTail};
 impl Log {
     /// Opens the log in a directory, recovering it if needed (L-16 to L-21). This works on a full disk too, because
     /// everything that recovery writes can be rebuilt from the batches. Only two cases need disk space: a log without
-    /// any segment, and a log with a damaged transaction index.
+    /// its first segment, and a log with a damaged transaction index.
     ///
     /// # Errors
     /// I/O errors. Damage above the recovery point is not an error: it is truncated and reported. `Corrupt` means that
@@ -63,6 +63,7 @@ impl Log {
             segments: Vec::new(),
             log_end: Offset::ZERO,
             gaps: Vec::new(),
+            missing_segments: listing.missing_segments(),
             options,
             report: OpenReport::default(),
             now,
@@ -70,7 +71,7 @@ impl Log {
         let stored_epoch = recovery.epochs.latest();
         let listed = listing.parse_segment_checkpoint();
         let checked_from = recovery.load_segments(&listing)?;
-        recovery.find_gaps(&listed, &listing)?;
+        recovery.find_gaps(&listed)?;
         suspect_listed(&recovery.segments, &listed);
         let log_start = recovery.recover_log_start()?;
         let epoch_checkpoint = recovery.recover_epochs(log_start, stored_epoch, &listed)?;

@@ -1,6 +1,7 @@
 //! Decides which segments of a log are trusted, which are checked, and which are stray files (L-16, L-17).
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -31,6 +32,8 @@ pub(super) struct LogLoader<'a> {
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
     pub gaps: Vec<Gap>,
+    /// The base offsets of segments that are gone or set aside, although their indexes show that they had records.
+    pub missing_segments: BTreeSet<Offset>,
     pub options: OpenOptions,
     pub report: OpenReport,
     pub now: WallMs,
@@ -148,6 +151,9 @@ impl LogLoader<'_> {
             return Ok(false);
         };
         self.rename_to_stray(candidate.base)?;
+        if candidate.sizes.index > 0 || candidate.sizes.time_index > 0 {
+            self.missing_segments.insert(candidate.base);
+        }
         self.log_end = end;
         Ok(true)
     }

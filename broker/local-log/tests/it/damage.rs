@@ -351,20 +351,65 @@ fn segments_that_retention_has_deleted_are_no_gap_after_a_crash() {
     assert_eq!((log.log_start(), log.gaps()), (third, &[][..]));
 }
 
-/// Regression: the log start offset rose to the second segment, and the followers deleted their copies.
-#[test]
-fn the_indexes_of_an_unlisted_first_segment_show_that_it_is_missing_after_a_crash() {
+/// Returns a disk after a crash that has lost the list of segments, and the offsets of the first segment.
+fn crashed_log_without_list() -> (SimDisk, Range<Offset>) {
     let (disk, _) = closed_log();
     open_dir(&disk).clear_clean_shutdown().unwrap();
-    let missing = LOG_START..base_of_segment(&disk, 1);
     disk.remove_file(&dir().join("segment-checkpoint.tmp")).unwrap();
-    disk.remove_file(&nth_file(&disk, ".log", 0)).unwrap();
+    let first = LOG_START..base_of_segment(&disk, 1);
+    (disk, first)
+}
 
-    for _ in 0..2 {
+/// Regression: the log start offset rose to the second segment, and the followers deleted their copies.
+#[test]
+fn the_indexes_of_an_unlisted_first_segment_show_that_it_is_missing_wherever_a_start_is_killed() {
+    for changes in 0.. {
+        let (disk, missing) = crashed_log_without_list();
+        disk.remove_file(&nth_file(&disk, ".log", 0)).unwrap();
+        let options = open_dir(&disk).take_open_options(&orders());
+        disk.fail_after(changes);
+        drop(Log::open(&host_on(disk.clone()), &dir(), config(), options, NOW));
+        let was_killed = disk.resume().is_some();
+
         let (log, _) = start(&disk).unwrap();
+        assert_eq!(log.gaps(), certain(missing), "after {changes} changes");
         assert_eq!(log.log_start(), LOG_START);
-        assert_eq!(log.gaps(), certain(missing.clone()));
+        if !was_killed {
+            break;
+        }
     }
+}
+
+#[test]
+fn the_indexes_of_a_missing_first_segment_count_if_only_later_ones_are_listed() {
+    let (disk, missing) = crashed_log_without_list();
+    let names = [".log", ".index", ".timeindex"].map(|suffix| nth_file(&disk, suffix, 0));
+    let hidden = names.clone().map(|path| path.with_added_extension("hidden"));
+    for (path, hidden) in names.iter().zip(&hidden) {
+        disk.rename(path, hidden).unwrap();
+    }
+    // This start lists the other segments.
+    drop(start(&disk).unwrap());
+    for (path, hidden) in names.iter().zip(&hidden).skip(1) {
+        disk.rename(hidden, path).unwrap();
+    }
+
+    assert_eq!(start(&disk).unwrap().0.gaps(), certain(missing));
+}
+
+#[test]
+fn an_unlisted_first_segment_that_is_set_aside_leaves_a_gap() {
+    let (disk, missing) = crashed_log_without_list();
+    change(&disk, &nth_file(&disk, ".log", 0), |bytes| bytes.fill(0));
+    let options = OpenOptions {
+        log_start: LOG_START,
+        ..unclean_options(0)
+    };
+
+    let (log, report) = reopen(&disk, config(), options);
+
+    assert!(!report.stray_files.is_empty());
+    assert_eq!(log.gaps(), certain(missing));
 }
 
 #[test]
