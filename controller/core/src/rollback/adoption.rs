@@ -98,18 +98,36 @@ pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback)
         let records: i64 = logs().fold(0, |sum, stored| sum.saturating_add(stored.log.log_end.0));
         std::cmp::Reverse((is_newest, logs().any(|stored| !stored.is_stray), records))
     });
+    let is_outdated = evidence
+        .lost
+        .is_some_and(|lost| has_missed_rollback(before, lost));
     let mut names = BTreeSet::new();
     for (id, topic) in ordered {
         if validate_name(topic.name).is_ok()
             && names.insert(topic.name)
             && claim_name(draft, *id, topic, inventories)
         {
-            draft.extend(config_records(&draft.image, evidence.lost, *id, topic.name));
+            let has_newer_config = is_outdated && before.topics.contains_key(id);
+            if !has_newer_config {
+                draft.extend(config_records(&draft.image, evidence.lost, *id, topic.name));
+            }
             let tiering = tiering_record(&draft.image, evidence.lost, *id, topic);
             draft.extend(Vec::from_iter(tiering));
             draft.extend(partition_records(&draft.image, &evidence, *id, topic));
         }
     }
+}
+
+/// Returns true if `lost` was lost before the last rollback already, as brokers that registered in between show.
+fn has_missed_rollback(image: &Image, lost: &Image) -> bool {
+    let Some(last) = image.rollback.last else {
+        return false;
+    };
+    let between = image.lineage().fork_offset(&lost.lineage())..last.offset;
+    image
+        .brokers
+        .values()
+        .any(|broker| between.contains(&broker.registered_at))
 }
 
 fn find_topics<'a>(
