@@ -32,7 +32,7 @@ pub(super) struct LogLoader<'a> {
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
     pub gaps: Vec<Gap>,
-    /// The base offsets of segments that are gone or set aside, although their indexes show that they had records.
+    /// The base offsets of segments that are gone, empty or set aside, although their indexes show that they had records.
     pub missing_segments: BTreeSet<Offset>,
     pub options: OpenOptions,
     pub report: OpenReport,
@@ -69,6 +69,10 @@ impl Candidate {
             (false, Ordering::Less) => SegmentRole::Durable,
             (false, _) => SegmentRole::Unsynced,
         }
+    }
+
+    fn has_index_entries(&self) -> bool {
+        self.sizes.index > 0 || self.sizes.time_index > 0
     }
 
     /// Returns true if the file needs a closer look before it counts as a segment of a log that ends at `log_end` so far.
@@ -108,6 +112,9 @@ impl LogLoader<'_> {
                     && self.log_end < base
                     && listing.roll_markers.contains(&base),
             };
+            if sizes.log == 0 && candidate.role() == SegmentRole::Durable && candidate.has_index_entries() {
+                self.missing_segments.insert(base);
+            }
             if self.set_aside_if_foreign(&candidate)? || self.trust_if_durable(&candidate)? {
                 continue;
             }
@@ -151,7 +158,7 @@ impl LogLoader<'_> {
             return Ok(false);
         };
         self.rename_to_stray(candidate.base)?;
-        if candidate.sizes.index > 0 || candidate.sizes.time_index > 0 {
+        if candidate.has_index_entries() {
             self.missing_segments.insert(candidate.base);
         }
         self.log_end = end;

@@ -174,6 +174,25 @@ fn the_indexes_of_an_unlisted_segment_show_that_it_is_missing() {
     }
 }
 
+/// Regression: it passed for a segment that compaction had emptied.
+#[test]
+fn the_indexes_of_an_unlisted_segment_show_that_it_was_cut_to_nothing() {
+    for base in [0, 1] {
+        let (disk, log) = log_with_obsolete_segments();
+        let options = unclean_options(log.log_end().0);
+        drop(log);
+        lose_segment_checkpoint(&disk);
+        let path = dir().join(format!("{base:020}.log"));
+        disk.open(&path, OpenMode::Write).unwrap().set_len(0).unwrap();
+
+        let (log, _) = reopen(&disk, compacted_config(), options);
+
+        assert_eq!(log.gaps().len(), 1, "segment {base}");
+        assert_eq!(log.gaps()[0].offsets, Offset(base)..Offset(base + 1));
+        assert!(log.gaps()[0].is_certain);
+    }
+}
+
 #[test]
 fn the_indexes_of_a_missing_segment_stay_while_the_disk_is_too_full_to_list_the_gap() {
     let (disk, options) = disk_without_second_segment();
