@@ -73,7 +73,8 @@ pub fn run_suite(report: &mut Report) {
         follower_fetching::consumers_fall_back_to_leader([follower_fetching::RackClient::Console; 2])
     });
     report.check("sim every change of a cleaning", || {
-        test_output_line("--test it compaction::crashes::", " 2 passed")
+        test_output_line("--test it of_compaction_loses_nothing", " 1 passed")?;
+        test_output_line("--test it during_compaction_loses_nothing", " 1 passed")
     });
     report.check("sim made-up history", || {
         test_output_line(
