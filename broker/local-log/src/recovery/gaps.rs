@@ -126,7 +126,8 @@ impl LogLoader<'_> {
         Ok(())
     }
 
-    /// The empty segment that takes its place removes its indexes, so a kill before the gap is listed would hide the loss.
+    /// Adds a missing first segment to the segment checkpoint. Creating its empty replacement removes its indexes, so a
+    /// kill before the gap is listed would otherwise hide the loss.
     fn list_missing_segment(
         &self,
         offsets: Range<Offset>,

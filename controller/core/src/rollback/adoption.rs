@@ -118,7 +118,8 @@ pub(super) fn adopt(draft: &mut Draft, before: &Image, command: &AcceptRollback)
     }
 }
 
-/// Returns true if `lost` was lost before the last rollback already, as brokers that registered in between show.
+/// Returns true if `lost` is the history that an earlier rollback discarded. That shows in a broker that registered after
+/// the two histories forked, and before the last rollback.
 fn has_missed_rollback(image: &Image, lost: &Image) -> bool {
     let Some(last) = image.rollback.last else {
         return false;
