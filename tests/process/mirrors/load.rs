@@ -113,8 +113,11 @@ fn write_records(bootstrap: &str, codec: &str, stop: &AtomicBool) -> Result<()> 
     for round in (0..).take_while(|_| !stop.load(Ordering::Relaxed)) {
         send_round(&producer, PLAIN, codec, round)?;
         send_round(&producer, COMPACTED, codec, round)?;
+        // While an idempotent batch waits behind unacknowledged records, librdkafka's broker thread spins. Fifteen such
+        // threads would keep a broker from restarting.
+        producer.flush(RUN_TIMEOUT).context("the records of a round")?;
     }
-    producer.flush(CALL_TIMEOUT).context("the last records")
+    Ok(())
 }
 
 /// Aborts every fourth transaction. After a failure, a new producer takes over the transactional ID.
