@@ -99,7 +99,7 @@ fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<Str
     let lines = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with("\tat "));
-    let mut lines: Vec<String> = lines.map(|line| strip_error_message(line).to_owned()).collect();
+    let mut lines: Vec<String> = lines.map(strip_error_message).map(sort_credentials).collect();
     lines.sort_unstable();
     lines.insert(0, output.status.to_string());
     Ok(lines)
@@ -112,8 +112,29 @@ fn strip_error_message(line: &str) -> &str {
     line[..end.unwrap_or(line.len())].trim_end()
 }
 
+/// Kafka keeps the mechanisms in a hash table whose order differs between its starts.
+fn sort_credentials(line: &str) -> String {
+    if line.starts_with("SCRAM credential configs")
+        && let Some((user, credentials)) = line.split_once(" are ")
+    {
+        let mut credentials: Vec<&str> = credentials.split(", ").collect();
+        credentials.sort_unstable();
+        return format!("{user} are {}", credentials.join(", "));
+    }
+    line.to_owned()
+}
+
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn the_order_of_a_users_credentials_is_not_compared() {
+        let line = |credentials| format!("SCRAM credential configs for user-principal 'a' are {credentials}");
+        let sorted = line("SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=4096");
+        let reversed = line("SCRAM-SHA-512=iterations=4096, SCRAM-SHA-256=iterations=8192");
+        assert_eq!(super::sort_credentials(&reversed), sorted);
+        assert_eq!(super::sort_credentials("these are b, a"), "these are b, a");
+    }
+
     #[test]
     fn only_the_exception_type_of_an_error_is_compared() {
         let output = "Caused by: org.apache.kafka.common.errors.InvalidRequestException: no: never";
