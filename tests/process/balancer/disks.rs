@@ -11,12 +11,15 @@ use harness::queries;
 use super::fixture::{CHANGES, TIMEOUT, assigned_topic, builder, controller_metric, start_load, verify};
 use crate::report::at_most;
 
-const DISK_MIB: usize = 64;
+const DISK_MIB: usize = 88;
+/// More than the 20 % that the balancer keeps free.
+const RESERVE_BYTES: u64 = 20 << 20;
 
 /// Only the first log directory of the first broker is small.
 pub fn fill(brokers: u32, directories: u32) -> Result<String> {
     // Evening out the bytes would relieve the disk before its limit does.
     let builder = builder("full")
+        .set("log.dir.reserved.bytes", RESERVE_BYTES)
         .set("balancer.imbalance.percent", 100)
         .set("balancer.imbalance.min.bytes", 1_u64 << 40);
     let mut cluster = builder.brokers(brokers).directories(directories).prepare()?;
@@ -48,8 +51,10 @@ pub fn fill(brokers: u32, directories: u32) -> Result<String> {
     ))
 }
 
+/// Returns the usage of the space beside the reserve.
 fn used_percent(path: &Path) -> Result<u64> {
     let stats = rustix::fs::statvfs(path)?;
     let used = stats.f_blocks - stats.f_bfree;
-    Ok(100 * used / (used + stats.f_bavail))
+    let usable = stats.f_bavail.saturating_sub(RESERVE_BYTES / stats.f_frsize);
+    Ok(100 * used / (used + usable))
 }

@@ -19,9 +19,10 @@ impl LogDirs {
         {
             if let Ok(deleted_bytes) = self.deleted_bytes(dir)
                 && let Ok(used_bytes) = self.host.disk.used_bytes(self.path(dir))
-                && let Ok(free_bytes) = self.host.disk.free_bytes(self.path(dir))
+                && let Some(space) = self.space(self.path(dir))
             {
-                let capacity_bytes = used_bytes.saturating_add(free_bytes);
+                // Writes fail when only the reserve is free, so a limit that counted it might never be reached.
+                let capacity_bytes = used_bytes.saturating_add(space.usable_bytes());
                 is_over_limit |=
                     limit_percent.is_some_and(|percent| capacity_bytes / 100 * percent < used_bytes);
                 let used_bytes = used_bytes.saturating_sub(deleted_bytes);
@@ -58,5 +59,31 @@ impl LogDirs {
             }
         }
         Ok(total)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use host::{Disk as _, OpenMode, SimDisk};
+
+    use super::super::testing::dirs_on;
+
+    #[test]
+    fn a_disk_exceeds_the_limit_before_only_its_reserve_is_free() {
+        let disk = SimDisk::new();
+        disk.set_capacity(Some(100_000));
+        let dirs = dirs_on(&disk);
+        dirs.set_reserve(25_000);
+        let file = disk
+            .open(Path::new("/logs/records"), OpenMode::CreateNew)
+            .unwrap();
+        file.write_at(&[1; 65_000], 0).unwrap();
+
+        let loads = dirs.measure_usage(Some(80));
+
+        assert_eq!(loads[0].1.capacity_bytes, 75_000);
+        assert!(!dirs.is_any_full() && dirs.needs_space());
     }
 }
