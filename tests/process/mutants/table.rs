@@ -37,7 +37,7 @@ const fn by_sim_with(name: &'static str, options: &'static str, invariant: &'sta
     }
 }
 
-/// A mutant that shows only if one particular file is lost at the right time.
+/// A mutant that shows only in rare runs, as when one particular file is lost at the right time.
 const fn by_long_search(name: &'static str, options: &'static str, invariant: &'static str) -> Mutant {
     Mutant {
         name,
@@ -135,7 +135,11 @@ pub const ALL: &[Mutant] = &[
         MANY,
         "leaders have all acknowledged records",
     ),
-    by_sim_with("read_past_watermark", "--without transactions", "the oracle"),
+    by_sim_with(
+        "read_past_watermark",
+        "--without transactions",
+        "clients get batches as they were committed",
+    ),
     by_sim_with(
         "offsets_loaded_to_watermark",
         "--without transactions",
@@ -249,14 +253,11 @@ pub const ALL: &[Mutant] = &[
         "markers follow a committed decision",
     ),
     by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
-    Mutant {
-        name: "failed_marker_counts_as_written",
-        checker: Checker::Seeds {
-            max_seeds: FEW,
-            options: "--only crash,hand-over,clean-stop",
-            invariant: "no aborted read",
-        },
-    },
+    by_sim_with(
+        "failed_marker_counts_as_written",
+        "--only crash,hand-over,clean-stop",
+        "atomic across partitions",
+    ),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",
@@ -311,10 +312,11 @@ pub const ALL: &[Mutant] = &[
     ),
     by_share_group_sim("idle_share_state_pruned", "convergence after healing"),
     by_share_group_sim("share_locks_expire_together", "one holder per record"),
+    // The log's own assertion stops the deletion before an invariant could see it.
     by_sim_with(
         "deleted_before_copied",
         FLAKY_STORE,
-        "only copied segments are deleted locally",
+        "a process panicked: a deleted segment must be committed",
     ),
     by_sim_with(
         "copied_past_last_stable",
@@ -367,7 +369,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "not_written_again",
         "--with diskless --only reassign,store-outage --topology 1+3 --without groups",
-        "convergence after healing",
+        DISKLESS_STORED,
     ),
     by_sim_with("wal_deleted_before_metadata_copy", WAL_RACES, DISKLESS_STORED),
     by_sim_with("closed_wal_trimmed", WAL_RACES, DISKLESS_STORED),
@@ -485,7 +487,7 @@ pub const ALL: &[Mutant] = &[
         "--only cancel-stuck-move --topology 1+4 --without groups",
         "leaders have all acknowledged records",
     ),
-    by_sim_with(
+    by_long_search(
         "min_isr_lowered_at_once",
         "--topology 1+3 --without groups,upgrades --script crash@4000+9000/102,crash@4100+9000/103,\
          power-loss@7000+500/101,alter-configs@9000+0,alter-configs@9500+0,alter-configs@10000+0",
