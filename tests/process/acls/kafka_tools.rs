@@ -99,7 +99,7 @@ fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<Str
     let lines = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with("\tat "));
-    let mut lines: Vec<String> = lines.map(strip_error_message).map(sort_credentials).collect();
+    let mut lines: Vec<String> = lines.map(strip_error_message).map(sort_listed_items).collect();
     lines.sort_unstable();
     lines.insert(0, output.status.to_string());
     Ok(lines)
@@ -112,27 +112,35 @@ fn strip_error_message(line: &str) -> &str {
     line[..end.unwrap_or(line.len())].trim_end()
 }
 
-/// Kafka keeps the mechanisms in a hash table whose order differs between its starts.
-fn sort_credentials(line: &str) -> String {
-    if line.starts_with("SCRAM credential configs")
-        && let Some((user, credentials)) = line.split_once(" are ")
-    {
-        let mut credentials: Vec<&str> = credentials.split(", ").collect();
-        credentials.sort_unstable();
-        return format!("{user} are {}", credentials.join(", "));
+/// Sorts a user's SCRAM credentials, or the operations of a resource type. Their order differs between starts of the JVM.
+fn sort_listed_items(line: &str) -> String {
+    for introduction in ["' are ", " only supports operations "] {
+        if let Some((subject, list)) = line.split_once(introduction) {
+            let mut items: Vec<&str> = list.trim_matches(['[', ']']).split(", ").collect();
+            items.sort_unstable();
+            return format!("{subject}{introduction}{}", items.join(", "));
+        }
     }
     line.to_owned()
 }
 
 #[cfg(test)]
 mod tests {
+    use super::sort_listed_items;
+
     #[test]
-    fn the_order_of_a_users_credentials_is_not_compared() {
-        let line = |credentials| format!("SCRAM credential configs for user-principal 'a' are {credentials}");
-        let sorted = line("SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=4096");
-        let reversed = line("SCRAM-SHA-512=iterations=4096, SCRAM-SHA-256=iterations=8192");
-        assert_eq!(super::sort_credentials(&reversed), sorted);
-        assert_eq!(super::sort_credentials("these are b, a"), "these are b, a");
+    fn the_order_of_credentials_and_of_operations_is_not_compared() {
+        assert_eq!(
+            sort_listed_items(
+                "user-principal 'a' are SCRAM-SHA-512=iterations=1, SCRAM-SHA-256=iterations=2"
+            ),
+            "user-principal 'a' are SCRAM-SHA-256=iterations=2, SCRAM-SHA-512=iterations=1"
+        );
+        assert_eq!(
+            sort_listed_items("GROUP only supports operations [READ, ALL]"),
+            "GROUP only supports operations ALL, READ"
+        );
+        assert_eq!(sort_listed_items("these are b, a"), "these are b, a");
     }
 
     #[test]
