@@ -115,7 +115,7 @@ fn write_records(bootstrap: &str, codec: &str, stop: &AtomicBool) -> Result<()> 
         send_round(&producer, COMPACTED, codec, round)?;
         // While an idempotent batch waits behind unacknowledged records, librdkafka's broker thread spins. Fifteen such
         // threads would keep a broker from restarting.
-        producer.flush(RUN_TIMEOUT).context("the records of a round")?;
+        producer.flush(CALL_TIMEOUT).context("the records of a round")?;
     }
     Ok(())
 }
