@@ -11,9 +11,6 @@ from trends import Limit
 Sample = dict[str, float]
 
 IDLE_S = 3
-# Each round adds names to the tables of client traffic, group histories and quotas. They are bounded, but fill slowly. By a heap
-# profile, they take 0.5 KiB per round, and the object store cache takes 0.25 KiB more than it reports.
-KEPT_KIB_PER_ROUND = 0.75
 NODE_LIMITS = {
     "threads": Limit(8, returns=True),
     "descriptors": Limit(30, returns=True),
@@ -24,7 +21,7 @@ NODE_LIMITS = {
 }
 LIMITS = {
     "broker": NODE_LIMITS | {
-        # Without the cache, and without the names that are kept on purpose.
+        # Without the cache, which has its own limit.
         "memory KiB": Limit(2048),
         # The soak allows the object store's records 1 MiB, and its indexes always have 32 MiB.
         "cache KiB": Limit(256, bound=33 << 10),
@@ -110,8 +107,6 @@ class Sampler:
             caches = [line for line in metrics.splitlines() if line.startswith("millrace_broker_object_store_cache_bytes")]
             sample["cache KiB"] = sum(float(line.split()[-1]) for line in caches) // 1024
             sample["memory KiB"] -= sample["cache KiB"]
-        if node in self.churn.primary.brokers:
-            sample["memory KiB"] -= int(KEPT_KIB_PER_ROUND * self.churn.round)
         return sample
 
     def disk(self, node: Node) -> Sample:
